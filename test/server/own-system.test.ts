@@ -12,7 +12,7 @@ import { statusCommand } from '../../src/cli/nodes/status.ts';
 import { initCommand } from '../../src/cli/server/init.ts';
 import { identityText } from '../../src/farm/config/farm.ts';
 import { nodeFindings } from '../../src/farm/explain/doctor-nodes.ts';
-import { shimFindings } from '../../src/farm/explain/doctor-shim.ts';
+import { localBootFindings, shimFindings } from '../../src/farm/explain/doctor-own-system.ts';
 import { BootActions } from '../../src/farm/machines/action-store.ts';
 import { BootTracker } from '../../src/farm/machines/boot-tracker.ts';
 import { FirmwareBoots } from '../../src/farm/machines/firmware-boots.ts';
@@ -48,7 +48,7 @@ async function serve({ init = [], node = {}, dhcp = 'full', withoutChoice = fals
   config.setIn(['networks', 'main', 'dhcp'], dhcp);
   config.setIn(['profiles', 'other'], {});
   config.set('nodes', { n1: { id: 1, mac: [nic, secondNic], ip: address, profile: 'other', ...node } });
-  if (withoutChoice) config.delete('auto_shim');
+  if (withoutChoice) for (const key of ['auto_shim', 'local_boot']) config.delete(key);
   writeFileSync(join(directory, 'farm.yaml'), String(config));
   const live = new LiveFarm({ directory, builtinOverlays: [], programFiles: [], log: silentLog });
   const { farm } = live.published;
@@ -193,8 +193,12 @@ describe.each(['full', 'proxy'])('the action local, with dhcp: %s,', (dhcp) => {
     expect(Array.from({ length: 8 }, () => ask(30)).indexOf('shimx64.efi')).toBe(6);
   });
 
-  it('is left to the menu with local_boot: loader', async () => {
-    const { ask, order, actions } = await serve({ dhcp, node: { local_boot: 'loader' } });
+  it.each<[string, Setup, string[]]>([
+    ['with local_boot: loader', { node: { local_boot: 'loader' } }, []],
+    ['with a warning, if farm.yaml has no choice', { withoutChoice: true }, ['warn']],
+  ])('is left to the menu %s', async (_, setup, states) => {
+    const { ask, order, actions, farm } = await serve({ dhcp, ...setup });
+    expect(localBootFindings(farm).map(({ state }) => state)).toEqual(states);
     await order('local');
     expect([ask(0), actions.requested('n1')]).toEqual(['snponly.efi', { once: 'local' }]);
   });

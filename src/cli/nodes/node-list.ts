@@ -88,7 +88,7 @@ function valuesOf(node: Node): readonly Value[] {
     root: profile.root,
     loader: profile.loader,
     boot: profile.boot,
-    ...(profile.localBoot === 'loader' ? { local_boot: 'loader' } : {}),
+    ...(profile.localBoot === 'loader' && profile.origins['local_boot'] !== 'default' ? { local_boot: 'loader' } : {}),
     kernel_args: profile.kernelArgs,
     console_login: profile.consoleLogin,
     ...(profile.alwaysOn ? { always_on: true } : {}),

@@ -20,13 +20,13 @@ import { diskFindings, mayBeStalling, stallSeconds } from '../../farm/explain/do
 import { gatherFacts } from '../../farm/explain/doctor-facts.ts';
 import { nodeFindings } from '../../farm/explain/doctor-nodes.ts';
 import { ineffectiveImageFindings, ineffectiveOverlayFindings } from '../../farm/explain/doctor-overlays.ts';
+import { localBootFindings, shimFindings } from '../../farm/explain/doctor-own-system.ts';
 import {
   missingDeputyFinding,
   missingPackFinding,
   oldImageFinding,
   programFinding,
 } from '../../farm/explain/doctor-programs.ts';
-import { shimFindings } from '../../farm/explain/doctor-shim.ts';
 import type { Finding } from '../../farm/explain/finding.ts';
 import { imageSecretFindings } from '../../farm/explain/image-secrets.ts';
 import { imagesLacking } from '../../farm/explain/images-lacking.ts';
@@ -87,6 +87,7 @@ export function doctorCommand(features: readonly Feature[]): Command {
         ...deviceFindings(farm, trial),
         ...storedImages(directory).flatMap(({ versions }) => versions.flatMap(imageSecretFindings)),
         ...shimFindings(farm),
+        ...localBootFindings(farm),
         ...ofNodes,
         ...cpuFindings(status.cpuKinds ?? []),
         ...ofDisks,

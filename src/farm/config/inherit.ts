@@ -28,7 +28,7 @@ const defaults = {
   root: 'nfs',
   loader: 'auto',
   boot: 'default',
-  local_boot: 'firmware',
+  local_boot: 'loader',
 } as const satisfies Required<Omit<BootText, (typeof mergedKeys)[number]>>;
 
 const bootKeys = [...mergedKeys, ...(Object.keys(defaults) as (keyof typeof defaults)[])] as const;
@@ -38,6 +38,13 @@ interface Layer {
   /** `profile gpu`, `node n1` */
   readonly where: string;
   readonly text: BootText;
+}
+
+/** Passes the farm's `local_boot` to the profiles that inherit from no other. */
+export function withFarmDefaults({ profiles, local_boot }: FarmConfig): FarmConfig['profiles'] {
+  const completed = (text: ProfileText): ProfileText =>
+    text.inherit === undefined ? { ...text, local_boot: text.local_boot ?? local_boot } : text;
+  return Object.fromEntries(Object.entries(profiles).map(([name, text]) => [name, completed(text)]));
 }
 
 /** Resolves all profiles, reporting missing parents and cycles. */

@@ -290,6 +290,7 @@ const coreSchema = z.strictObject({
     .default(''),
   http_port: portSchema.default(80),
   auto_shim: z.boolean().optional(),
+  local_boot: bootSchema.shape.local_boot,
   lease_time: durationSchema.default(43_200),
   unknown: unknownSchema.default({ policy: 'ignore' }),
   options: optionsSchema,

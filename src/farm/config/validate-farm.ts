@@ -17,7 +17,7 @@ import { deviceErrors, removalErrors } from './devices/device-errors.ts';
 import { ownCertificate } from './directory.ts';
 import { type Farm, type Network, type Node, type Profile, serverName, type UnknownPolicy } from './farm.ts';
 import { featureSettings } from './features.ts';
-import { profileFor, resolveProfiles } from './inherit.ts';
+import { profileFor, resolveProfiles, withFarmDefaults } from './inherit.ts';
 import { networkFinder } from './registry.ts';
 import {
   type FarmConfig,
@@ -47,7 +47,7 @@ export function validateFarm(
 ): Checked<Farm> {
   const parsed = farmSchemas().farm.safeParse(value, { error: describeZodIssue });
   if (!parsed.success) return { issues: toValidationIssues(parsed.error.issues, keysAt, placesOf) };
-  const { data } = parsed;
+  const data = { ...parsed.data, profiles: withFarmDefaults(parsed.data) };
   const unreachable = linkErrors(data.networks);
   if (unreachable.length > 0) return { issues: unreachable };
   const errors: ValidationIssue[] = [];

@@ -279,6 +279,8 @@ ${switchLines('farm', '')}
 # PCs with Secure Boot need shim, which can stop an older Linux on their disks from starting: docs/nodes/own-system.md.
 # With false, only nodes whose loader is set to shim get it. With true, so does any UEFI PC after a failed boot.
 auto_shim: ${values.autoShim}
+# After farm boot NODE local, a UEFI PC starts its disk by itself. A loader could make BitLocker ask for its key.
+local_boot: firmware
 
 # These keys log in as root on every node. The first is that of farm ssh and farm cp; add your own.
 ssh_keys:

@@ -45,7 +45,7 @@ describe('farm.yaml', () => {
           kernelArgs: [],
           consoleLogin: false,
           alwaysOn: false,
-          localBoot: 'firmware',
+          localBoot: 'loader',
           root: 'nfs',
           loader: 'auto',
           boot: 'default',
