@@ -1,5 +1,5 @@
 // A disk can lose a block of a journal and keep later ones.
-import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
@@ -85,4 +85,14 @@ test.each(['set', 'close'] as const)('a record that a full disk has refused is s
   await records[next](['other']);
   expect([...readJournal(path)]).toContain('logout');
   await records.close();
+});
+
+test('a journal that gets no line keeps its time of change', async () => {
+  const path = newPath();
+  writeFileSync(path, '"old"\n');
+  utimesSync(path, 1, 1);
+  const journal = open(path);
+  journal.appendAll([]);
+  await journal.close();
+  expect(statSync(path).mtimeMs).toBe(1000);
 });

@@ -2,7 +2,7 @@
 // nodes' addresses too. A call that wrongly waits for the disk fails by the test's timeout. Needs root.
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -193,3 +193,13 @@ it('mounted roots can be read while the whole farm is frozen', async () => {
   expect(await Promise.all(changes)).toEqual(changes.map(() => 0));
   for (const { name } of files) expect(await read(n2.nfs, n2.root, name)).toBe(name);
 });
+
+it('opens a private tree for reading on a frozen disk', async () => {
+  const { farm, mountPoint, boot } = await serveWithDisk('state/private');
+  const first = await boot(1);
+  expect(await save(first.nfs, first.root, 'mine')).toBe(0);
+  cpSync(join(farm, 'state/private/n1'), join(farm, 'state/private/n2'), { recursive: true });
+  await freeze(mountPoint);
+  const { nfs, root } = await boot(2);
+  expect(await read(nfs, root, 'mine')).toBe('mine');
+}, 30_000);

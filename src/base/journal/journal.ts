@@ -173,6 +173,17 @@ export class Journal<Entry> {
     return this.dirty ? this.syncs.run() : (this.syncs.pending ?? Promise.resolve());
   }
 
+  /**
+   * Like `stable`, but writes nothing to a file that was only read, whose disk may be frozen. So it does not cover the
+   * lines of an earlier process whose sync has failed.
+   */
+  async stableForReading(): Promise<void> {
+    if (this.inherited?.end !== this.size) return this.stable();
+    // With a descriptor of its own, this leaves a failure for `stable` to see too.
+    await withOpenFile(`/proc/self/fd/${this.fd}`, 'r', fdatasyncAsync);
+    if (this.isInPlace()) await syncDirectoryAsync(dirname(this.path));
+  }
+
   private async sync(): Promise<void> {
     if (this.lost)
       throw new FarmError(
@@ -317,7 +328,8 @@ export class Journal<Entry> {
     await this.appends.drained();
     await this.compacting?.catch(() => {}); // reported to the caller of `compactIncrementally`
     try {
-      await this.stable();
+      if (this.dirty && this.syncs.pending === undefined) await this.stableForReading();
+      else await this.stable();
     } catch (error) {
       // Lines that failed to sync are still readable. Rewrite them, or the next process would append after a hole on
       // disk.

@@ -241,8 +241,8 @@ export class NodeViews implements NfsExports {
       store.hold();
       this.releaseAfterBackup();
     }
-    // Handles depend on the journal's epoch and version. If the disk fails, the node can still read.
-    await store.syncJournal().catch((error: unknown) => this.logError(error));
+    // If the disk fails, the node can still read.
+    await store.syncStart().catch((error: unknown) => this.logError(error));
     // Free content left by a crash; a full disk may need the space before any write succeeds.
     if (store.unused.hasFree) store.stable().catch((error: unknown) => this.logError(error));
     const quota = (): Quota => this.live.published.byName.get(node.name)?.profile.quota ?? node.profile.quota;

@@ -276,8 +276,9 @@ export class PrivateStore {
     return this.contents.remove(content);
   }
 
-  syncJournal(): Promise<void> {
-    return this.journalSync.run();
+  /** Syncs the journal's epoch and version, on which handles depend. */
+  syncStart(): Promise<void> {
+    return this.contents.job('sync', () => this.journal.stableForReading());
   }
 
   /** Resolves once the journal, and the contents it records as copied or truncated, are on disk. */
@@ -285,7 +286,7 @@ export class PrivateStore {
     const unused = this.journal.isBehind ? [] : this.unused.take();
     try {
       await this.contents.syncPromised();
-      await this.syncJournal();
+      await this.journalSync.run();
     } catch (error) {
       this.unused.add(unused);
       throw error;

@@ -128,6 +128,10 @@ export class StateJournal {
     }
   }
 
+  stableForReading(): Promise<void> {
+    return this.journal.stableForReading().catch(() => this.stable());
+  }
+
   /** Call before the first `await` when closing. Appending remains possible. */
   end(): void {
     this.isEnding = true;
