@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterEach, expect, test, vi } from 'vitest';
+import * as asyncFs from '../../src/base/disk/async-fs.ts';
 import { Journal, readJournal } from '../../src/base/journal/journal.ts';
 import { JournaledMap } from '../../src/base/journal/journaled-map.ts';
 
@@ -95,4 +96,17 @@ test('a journal that gets no line keeps its time of change', async () => {
   journal.appendAll([]);
   await journal.close();
   expect(statSync(path).mtimeMs).toBe(1000);
+});
+
+test('a disk that has no room to overwrite the tail still syncs, and gets the tail later', async () => {
+  const path = newPath();
+  writeFileSync(path, '"old"\n');
+  const journal = open(path);
+  const full = Object.assign(new Error('no space left'), { code: 'ENOSPC', errno: -28, syscall: 'write' });
+  const write = vi.spyOn(asyncFs, 'writeFullyAsync').mockRejectedValueOnce(full);
+  journal.appendAll([]);
+  await journal.stable();
+  journal.append('next');
+  await journal.close();
+  expect(write.mock.calls.map(([, bytes]) => String(bytes))).toEqual(['"old"\n', '"old"\n']);
 });

@@ -196,9 +196,10 @@ export class Journal<Entry> {
     this.dirty = false;
     this.inherited = undefined;
     try {
-      if (inherited !== undefined) await rewriteTail(fd, inherited);
+      const coversAll = inherited === undefined || (await rewriteTail(fd, inherited));
       await fdatasyncAsync(fd);
-      indentation.syncedSize = size;
+      if (coversAll) indentation.syncedSize = size;
+      else if (fd === this.fd) this.inherited = inherited;
       if (needsDirectorySync) {
         if (this.isInPlace()) await syncDirectoryAsync(dirname(this.path));
         if (fd === this.fd) this.needsDirectorySync = false;

@@ -6,6 +6,7 @@
 // unindented line is on disk. So the tail begins at the last unindented line but one.
 import { fstatSync, readSync } from 'node:fs';
 import { readFullyAsync, withOpenFile, writeFullyAsync } from '../disk/async-fs.ts';
+import { systemCode } from '../errors.ts';
 
 const sectorBytes = 512;
 const bufferBytes = 1 << 16;
@@ -76,8 +77,10 @@ export class Indentation {
 /**
  * Writes an earlier process's tail again, so that the next sync covers it. If that process's sync failed, the page cache
  * still shows lines that the disk lacks, and no error is left to report (fsync(2)).
+ *
+ * Returns false if a copy-on-write file system has no room for that. Syncs must go on there, so that files can be deleted.
  */
-export function rewriteTail(fd: number, { start, end }: Tail): Promise<void> {
+export function rewriteTail(fd: number, { start, end }: Tail): Promise<boolean> {
   return withOpenFile(`/proc/self/fd/${fd}`, 'r+', async (file) => {
     for (let at = start; at < end; at += bufferBytes) {
       const bytes = Buffer.alloc(Math.min(bufferBytes, end - at));
@@ -85,5 +88,9 @@ export function rewriteTail(fd: number, { start, end }: Tail): Promise<void> {
       if (hasHole(bytes, at)) throw new Error('its last lines have not reached the disk');
       await writeFullyAsync(file, bytes, at);
     }
+    return true;
+  }).catch((error: unknown) => {
+    if (systemCode(error) === 'ENOSPC' || systemCode(error) === 'EDQUOT') return false;
+    throw error;
   });
 }
