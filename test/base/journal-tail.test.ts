@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterEach, expect, test, vi } from 'vitest';
 import * as asyncFs from '../../src/base/disk/async-fs.ts';
-import { Journal, readJournal } from '../../src/base/journal/journal.ts';
+import { Journal, readJournal, replayUndamaged } from '../../src/base/journal/journal.ts';
 import { JournaledMap } from '../../src/base/journal/journaled-map.ts';
 
 const sectorBytes = 512;
@@ -109,4 +109,19 @@ test('a disk that has no room to overwrite the tail still syncs, and gets the ta
   journal.append('next');
   await journal.close();
   expect(write.mock.calls.map(([, bytes]) => String(bytes))).toEqual(['"old"\n', '"old"\n']);
+});
+
+test('a reader that skips damaged lines is told of a hole, and keeps the lines behind it', async () => {
+  const path = newPath();
+  const journal = open(path);
+  journal.appendAll(['first', 'x'.repeat(2000), 'last']);
+  await journal.close();
+  punchHole(path, sectorBytes);
+  const [replay, damaged] = [vi.fn(), vi.fn()];
+  const reopened = Journal.open(path, replay, damaged);
+  reopened.append('next');
+  await reopened.close();
+  replayUndamaged(path, replay, damaged);
+  expect(replay.mock.calls.flat()).toEqual(['first', 'last', 'first', 'last', 'next']);
+  expect(damaged).toHaveBeenCalledTimes(2);
 });

@@ -16,13 +16,13 @@ export interface JournalChunk {
 
 /**
  * Yields the lines present when reading starts, except a torn tail. A missing file is empty. Safe while another
- * process appends.
+ * process appends. `keepsHoles` is for readers that report damaged lines and can use those behind them.
  */
-export function* readJournalChunks(path: string): Iterable<JournalChunk> {
+export function* readJournalChunks(path: string, keepsHoles = false): Iterable<JournalChunk> {
   const fd = unlessError(['ENOENT'], () => openSync(path, 'r'));
   if (fd === undefined) return;
   try {
-    const size = findTail(fd).end;
+    const size = findTail(fd, keepsHoles).end;
     let line = 1;
     let partialLine: Buffer[] = []; // continues in the next chunk
     for (let at = 0; at < size; ) {

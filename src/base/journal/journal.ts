@@ -86,7 +86,7 @@ export class Journal<Entry> {
   static *opening<Entry>(path: string, replay: (entry: Entry) => void, damaged?: DamageHandler): Steps<Journal<Entry>> {
     yield* preloading(() => preloadFile(path));
     let intactBytes = 0;
-    for (const { text, line } of readJournalChunks(path)) {
+    for (const { text, line } of readJournalChunks(path, damaged !== undefined)) {
       replayAll(parse<Entry>(path, text, line, damaged), replay, damaged);
       intactBytes += text.length;
       yield;
@@ -359,7 +359,7 @@ async function openFileAsync(path: string): Promise<number> {
 
 /** Replays a journal that another process may be writing, skipping damaged lines. */
 export function replayUndamaged<Entry>(path: string, replay: (entry: Entry) => void, damaged: DamageHandler): void {
-  for (const { text, line } of readJournalChunks(path))
+  for (const { text, line } of readJournalChunks(path, true))
     replayAll(parse<Entry>(path, text, line, damaged), replay, damaged);
 }
 

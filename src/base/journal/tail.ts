@@ -19,8 +19,8 @@ export interface Tail {
   readonly end: number;
 }
 
-/** Searches from the end, so that lines of any length take no memory. */
-export function findTail(fd: number): Tail {
+/** Searches from the end, so that lines of any length take no memory. With `keepsHoles`, a hole ends nothing. */
+export function findTail(fd: number, keepsHoles = false): Tail {
   const { size } = fstatSync(fd);
   const buffer = Buffer.allocUnsafeSlow(Math.min(bufferBytes, size));
   let end: number | undefined;
@@ -31,7 +31,7 @@ export function findTail(fd: number): Tail {
     const bytes = buffer.subarray(0, readSync(fd, buffer, 0, to - from, from));
     for (let left = bytes.length; left > 0; ) {
       const at = bytes.lastIndexOf(lineEnd, left - 1);
-      if (hasHole(bytes.subarray(at + 1, left), from + at + 1)) end = undefined;
+      if (!keepsHoles && hasHole(bytes.subarray(at + 1, left), from + at + 1)) end = undefined;
       if (at < 0) break;
       const start = from + at + 1;
       end ??= start;
