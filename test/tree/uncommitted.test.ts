@@ -1,8 +1,9 @@
 // The kernel may forget a failed write once its file is closed, so a tree syncs uncommitted files before it closes them.
-import { mkdtempSync, symlinkSync } from 'node:fs';
+import { mkdtempSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { Journal } from '../../src/base/journal/journal.ts';
 import { OpenFiles } from '../../src/tree/open-files.ts';
 import { Contents } from '../../src/tree/private/contents.ts';
 import { nfsFixture } from '../support/nfs-fixture.ts';
@@ -42,3 +43,20 @@ test.each(['is displaced', 'is closed with its tree'])(
     await contents.close();
   },
 );
+
+test('an id that a killed server has written is synced before its handle is sent', async () => {
+  const environment = openDiskFixture();
+  onTestFinished(() => environment.end());
+  writeFileSync(join(environment.directory, 'f'), '');
+  const lookUp = () => {
+    const { client, root } = nfsFixture(environment.tree);
+    return client.lookup(root, 'f');
+  };
+  const stable = vi.spyOn(Journal.prototype, 'stable').mockResolvedValue();
+  onTestFinished(() => stable.mockRestore());
+  const { handle } = await lookUp();
+  stable.mockReset();
+  await environment.restart(false);
+  expect((await lookUp()).handle).toEqual(handle);
+  expect(stable).toHaveResolved();
+});

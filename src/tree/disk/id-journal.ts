@@ -36,6 +36,8 @@ export class IdJournal {
   private firstUnwritten: ObjectId;
   /** All lower ids are on disk. */
   private firstUnsynced: ObjectId;
+  /** The first sync, while it runs. It covers the ids that a killed process has written without syncing them. */
+  private firstSync: Promise<void> | undefined;
   private isSyncFailing = false;
   private writtenSinceSync = 0;
   /** The objects that have entries for which no sync has begun, and those of the running sync. */
@@ -59,6 +61,9 @@ export class IdJournal {
     this.firstUnwritten = state.next;
     this.firstUnsynced = state.next;
     this.compactedSize = journal.size;
+    this.firstSync = this.syncOrReport().then(() => {
+      this.firstSync = undefined;
+    });
   }
 
   get isOverflowing(): boolean {
@@ -77,7 +82,9 @@ export class IdJournal {
   /** Delays the current call's reply until a handle of `id` would survive a power cut. Reading goes on if that fails. */
   syncBeforeReply(id: ObjectId): void {
     const call = currentCall();
-    if (id >= this.firstUnsynced && call !== undefined) call.beforeReply = this.syncOrReport();
+    if (call === undefined) return;
+    if (id >= this.firstUnsynced) call.beforeReply = this.syncOrReport();
+    else call.beforeReply ??= this.firstSync;
   }
 
   /** Resolves once a handle of `id` would survive a power cut, except as `stable` says. */
@@ -109,6 +116,7 @@ export class IdJournal {
   }
 
   async close(): Promise<void> {
+    await this.firstSync;
     this.pending.push({ closed: true, next: this.state.next });
     await this.writes.run();
     await this.journal.close();
