@@ -162,7 +162,10 @@ describe('on a file system', () => {
     const ids = ['d', 'd/e', 'd/e/f'].map((path) => at(tree, path));
     const [, , file = 0] = ids;
     expect(await text(tree, file)).toBe('lower');
+    await tree.stable();
     await tree.write(file, 0, Buffer.from('UPPER'));
+    await tree.commit(file);
+    expect(readFileSync(join(base, 'state/ids'), 'utf8')).toContain(tree.identity(file));
     expect(await text(tree, file)).toBe('UPPER');
     await tree.change(file, { mode: 0o600 });
     await tree.close();

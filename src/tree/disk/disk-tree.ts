@@ -275,9 +275,13 @@ export class DiskTree extends DiskReader implements Tree {
   }
 
   async commit(id: ObjectId): Promise<void> {
+    const { journal } = this.numbers;
     await Promise.all([
       this.operation(() => this.unsynced.commit(id) ?? this.syncUnchanged(id)),
-      this.numbers.journal.numbered(id)?.catch((error: unknown) => Promise.reject(ioError(error))),
+      // A copy-up gives an old id a new identity.
+      (this.isOverlay ? journal.stable([id]) : journal.numbered(id))?.catch((error: unknown) =>
+        Promise.reject(ioError(error)),
+      ),
     ]);
   }
 
