@@ -1,5 +1,5 @@
 // The kernel may forget a failed write once its file is closed, so a tree syncs uncommitted files before it closes them.
-import { mkdtempSync, symlinkSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readlinkSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -59,4 +59,20 @@ test('an id that a killed server has written is synced before its handle is sent
   await environment.restart(false);
   expect((await lookUp()).handle).toEqual(handle);
   expect(stable).toHaveResolved();
+});
+
+test.each(['works', 'fails'])('no written file stays open after its tree, whose last sync %s', async (how) => {
+  const { tree, directory, end } = openDiskFixture();
+  onTestFinished(end);
+  writeFileSync(join(directory, 'f'), '');
+  const file = tree.lookup(tree.root, 'f');
+  // Jobs start at once, as with the many threads of a server.
+  const failing = vi
+    .spyOn(tree.queue, 'run')
+    .mockImplementation((kind, job) => (kind === 'sync' && how === 'fails' ? Promise.reject(new Error('EIO')) : job()));
+  onTestFinished(() => failing.mockRestore());
+  await Promise.all([0, 1, 2].map((offset) => tree.write(file, offset, Buffer.from('x'))));
+  await (how === 'fails' ? expect(tree.close()).rejects.toThrow('EIO') : tree.close());
+  const links = readdirSync('/proc/self/fd').map((fd) => `/proc/self/fd/${fd}`);
+  expect(links.filter(existsSync).map((link) => readlinkSync(link))).not.toContain(join(directory, 'f'));
 });

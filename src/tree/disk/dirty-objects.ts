@@ -56,13 +56,9 @@ export class DirtyObjects {
     const hasRoom = this.dirty.size < maxDirtyObjects || this.dirty.has(id);
     const key = kind !== 'file' && kind !== 'directory' ? barrier : hasRoom ? id : everything;
     // The descriptor is opened first, since running out of them afterwards would leave the change unsynced.
-    const object =
-      this.dirty.get(key) ??
-      this.track(
-        key,
-        key === id ? await this.jobs.reopen(fd, constants.O_RDONLY) : undefined,
-        key === id && kind === 'file',
-      );
+    const opened = key === id && !this.dirty.has(key) ? await this.jobs.reopen(fd, constants.O_RDONLY) : undefined;
+    const object = this.dirty.get(key) ?? this.track(key, opened, key === id && kind === 'file');
+    if (opened !== undefined && opened !== object.fd) this.jobs.close(opened); // a concurrent change was first
     object.changes += 1;
     try {
       const result = await change();
@@ -88,6 +84,11 @@ export class DirtyObjects {
     this.dirty.delete(key);
     this.failed.delete(key);
     if (fd !== undefined) this.jobs.close(fd);
+  }
+
+  /** Releases the objects that could not be synced, so that their disk can be unmounted. */
+  close(): void {
+    for (const key of this.dirty.keys()) this.forget(key);
   }
 
   /** Resolves once the earlier changes of these objects are on disk. */

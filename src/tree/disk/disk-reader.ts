@@ -376,6 +376,7 @@ export class DiskReader {
       await this.stable().finally(() => this.numbers.journal.close());
     } finally {
       for (const descriptors of this.descriptors) descriptors.close();
+      this.unsynced.close();
       this.recentInodes.close();
       this.limits.acls?.close();
       this.jobs.close(this.rootFd);
