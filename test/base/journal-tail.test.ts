@@ -21,6 +21,7 @@ function punchHole(path: string, at: number): void {
 afterEach(() => void vi.restoreAllMocks());
 
 test('a hole among unsynced lines ends the journal, which keeps every line before it and goes on', async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
   const line = fc.oneof(fc.nat(600), fc.nat(70_000)).map((length) => 'x'.repeat(length));
   const batches = fc.array(fc.array(line, { minLength: 1, maxLength: 4 }), { minLength: 1, maxLength: 3 });
   await fc.assert(
@@ -34,7 +35,10 @@ test('a hole among unsynced lines ends the journal, which keeps every line befor
       const hole = size + (place % (journal.size - size));
       const intactLines = readFileSync(path, 'latin1').slice(0, hole).split('\n').length - 1;
       punchHole(path, hole);
+      const dropsLines = readFileSync(path).includes('\n', hole);
+      warn.mockClear();
       const reopened = open(path);
+      expect(warn).toHaveBeenCalledTimes(Number(dropsLines));
       reopened.append('next');
       await reopened.close();
       expect([...readJournal(path)]).toEqual([...[...synced, ...unsynced].flat().slice(0, intactLines), 'next']);

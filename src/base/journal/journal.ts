@@ -31,7 +31,7 @@ import {
   writeAsync,
   writePending,
 } from './lines.ts';
-import { findTail, Indentation, indented, rewriteTail, type Tail } from './tail.ts';
+import { findTail, Indentation, indented, rewriteTail, type Tail, warnOfHole } from './tail.ts';
 
 /**
  * Each `append` is one write(2), so a crash leaves a prefix of the lines; a torn tail (tail.ts) is cut off on open.
@@ -96,6 +96,7 @@ export class Journal<Entry> {
       () => openFileAsync(path),
     );
     if (intactBytes < fstatSync(fd).size) {
+      warnOfHole(path, fd, intactBytes);
       ftruncateSync(fd, intactBytes);
       // After another power cut, new lines must not be followed by the rest of the old ones.
       yield* onDisk(

@@ -44,6 +44,15 @@ export function findTail(fd: number, keepsHoles = false): Tail {
   return { start: 0, end: end ?? 0 };
 }
 
+/** Call before cutting a file at `end`. Damage within its last lines looks like a torn tail, so it must not pass unseen. */
+export function warnOfHole(path: string, fd: number, end: number): void {
+  const bytes = findTail(fd, true).end - end;
+  if (bytes > 0)
+    process.emitWarning(`the disk has lost a block near the end of ${path}, whose last ${bytes} bytes are dropped`, {
+      detail: 'After a power cut or write errors, no node was promised those changes. Otherwise, check the disk.',
+    });
+}
+
 /** A hole reaches the end of a sector, unlike a stray zero. `offset` is the place of `bytes` in their file. */
 function hasHole(bytes: Buffer, offset: number): boolean {
   for (let at = sectorBytes - 1 - (offset % sectorBytes); at < bytes.length; at += sectorBytes)
