@@ -113,6 +113,17 @@ describe('a class folder', () => {
     expect(readers('dyew', 'aash')).toEqual(['elms', 'elms']);
   });
 
+  it('returns from the archive by the advice, which names no undo after a dry run', async () => {
+    expect((await school.import(ash('7a'), '--dry-run')).stderr).toContain('pupils, import with --keep-folder');
+    for (const attempt of ['first', 'repeated']) {
+      expect((await school.import(ash('7a'))).stderr, attempt).toContain('undo, and import with --keep-folder');
+      school.as('aash', 'echo ashes >classes/class-7a/trip');
+      await school.run('user', 'undo');
+    }
+    await school.import(ash('7a'), '--keep-folder', '7a');
+    expect(readers('aelm', 'aash')).toEqual(['elms', 'elms']);
+  });
+
   it('does not pass on in a farm without a history whose pupils were all removed', async () => {
     await school.run('user', 'remove', 'aelm', 'belm', 'celm');
     rmSync(school.path('state/accounts'), { recursive: true });

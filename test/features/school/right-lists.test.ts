@@ -24,7 +24,7 @@ describe('a new name is taken and shown', () => {
   it.each([
     ['among the classmates', 'Ada Stone', '5c', ash('5c').slice(1), []],
     ['if it is a first name', 'Adam Ash', '5c', ash('5c').slice(1), []],
-    ['from a list of corrections', 'Ada Stone', '5c', [], []],
+    ['from a list of corrections, if it extends the old one', 'Ada Ash-Stone', '5c', [], []],
     ['with a move to a parallel class', 'Ada Stone', '5d', ash('5c').slice(1), []],
     ['in a new year', 'Ada Stone', '601', ash('601').slice(1), newYear],
     ['if a namesake keeps the old one', 'Ada Stone', '5c', [...ash('5c').slice(1), '50,Ada Ash,9a'], []],
@@ -32,6 +32,11 @@ describe('a new name is taken and shown', () => {
     await imported([...ash('5c'), '50,Ada Ash,9a']);
     expect(await imported([`10,${name},${className}`, ...others], ...options)).toMatch(/renamed +aash /);
     expect(account('aash')?.fullName).toBe(name);
+  });
+
+  it('for a teacher in the list of her class', async () => {
+    await imported([...ash('5c,Teacher'), ...elm('5c')]);
+    expect(await imported(['10,Ada Stone,5c,Teacher', ...elm('5c')])).toMatch(/renamed +aash /);
   });
 
   it('for a teacher', async () => {

@@ -85,10 +85,10 @@ export function printYear(plan: UsersPlan, listNotes: readonly string[]): void {
   process.stderr.write(changeLines(plan, true));
   printNotice(`${plan.added.length} new, ${differences(plan, 'class').length} moved, ${plan.absent.length} left`);
   if (plan.absent.length > 0) printNotice('the accounts of those who left will be locked, and their homes archived');
-  for (const note of folderNotes(plan, true)) printNotice(note);
+  for (const note of folderNotes(plan)) printNotice(note);
 }
 
-export function folderNotes({ folderChanges }: UsersPlan, isNewYear = false): readonly string[] {
+export function folderNotes({ folderChanges }: UsersPlan): readonly string[] {
   const notes = folderChanges.flatMap(({ name, from, archives }) => {
     if (from === undefined) return archives ? [] : [`${name} starts with an empty folder`];
     return [
@@ -98,11 +98,16 @@ export function folderNotes({ folderChanges }: UsersPlan, isNewYear = false): re
   const emptied = folderChanges.filter(({ from, archives }) => from === undefined && archives).map(({ name }) => name);
   if (emptied.length === 0) return notes;
   notes.push(`the folders of these classes will be archived, and start empty: ${someNames(emptied)}`);
-  if (!isNewYear)
-    notes.push(
-      'those folders belong to other sets of pupils; to share one with the new pupils, run farm user undo, and import with --keep-folder CLASS',
-    );
   return notes;
+}
+
+/** Says how a class can keep the folder that it loses. After a dry run, an undo would take back another import. */
+export function keepFolderNotes({ folderChanges }: UsersPlan, dryRun: boolean): readonly string[] {
+  if (!folderChanges.some(({ name, from = name, archives }) => archives && from === name)) return [];
+  const undo = dryRun ? '' : 'run farm user undo, and ';
+  return [
+    `those folders belong to other sets of pupils; to share one with the new pupils, ${undo}import with --keep-folder CLASS`,
+  ];
 }
 
 function renewedClasses({ classes, changedGids }: UsersPlan): readonly string[] {

@@ -22,7 +22,7 @@ import { someNames } from '../import/login-names.ts';
 import type { UsersPlan } from '../import/plan-users.ts';
 import type { Hashes, UserImport } from '../import/user-import.ts';
 import { groupLimitNotes } from '../teaching.ts';
-import { changeLines, changesJson, folderNotes } from './plan-output.ts';
+import { changeLines, changesJson, folderNotes, keepFolderNotes } from './plan-output.ts';
 
 export interface WriteOptions extends PasswordOptions {
   readonly json?: boolean;
@@ -60,7 +60,7 @@ export async function writeUsers(
     options,
     { added, known: plan.known, ...changesJson(plan), notes: [...notes, ...limits], applied: !dryRun },
     () => {
-      if (!isShown) printChanges(plan, notes);
+      if (!isShown) printChanges(plan, notes, dryRun);
       for (const note of limits) printNotice(note);
       if (dryRun) return printConfigDiff(edited);
       if (!isShown) (made.size > 0 ? process.stderr : process.stdout).write(userLines(users));
@@ -71,10 +71,10 @@ export async function writeUsers(
   if (!dryRun) warnOfOverlayErrors(directory, edited);
 }
 
-function printChanges(plan: UsersPlan, notes: readonly string[]): void {
+function printChanges(plan: UsersPlan, notes: readonly string[], dryRun: boolean): void {
   for (const note of notes) printNotice(note);
   process.stderr.write(changeLines(plan));
-  for (const note of folderNotes(plan)) printNotice(note);
+  for (const note of [...folderNotes(plan), ...keepFolderNotes(plan, dryRun)]) printNotice(note);
   const changed = new Set([...plan.changes.keys()].map(({ name }) => name));
   const unchanged = plan.known.filter((name) => !changed.has(name));
   if (unchanged.length > 0) printNotice(`these users exist already, and are unchanged: ${someNames(unchanged)}`);

@@ -109,7 +109,7 @@ class Matching {
     if (this.open.size === 0) return;
     const openNames = new Set([...this.open].map(keys.name));
     const namesakes = this.finder('name');
-    const fitsClass = renameChecker(this.people, users, this.known);
+    const fitsClass = renameChecker(users, this.known, this.isNewYear);
     this.matchBy('id', (person, user) => {
       if (openNames.has(nameKey(user.fullName))) return false;
       const verdict = comparePerson(person, user);
