@@ -10,6 +10,7 @@ export const systemHints: Readonly<Record<string, string>> = {
   EACCES: permissionHint,
   EPERM: permissionHint,
   EROFS: 'the file system is mounted read-only',
+  EIO: 'a disk may be failing or unplugged: see dmesg',
   ENOSPC: 'the disk is full: df -h',
   EDQUOT: 'the disk quota of this user is used up',
   ENOENT: 'there is no such file or directory: check the path',

@@ -9,6 +9,7 @@ import { readKey } from '../farm/edit/key-file.ts';
 import { announceAddresses, watchAddresses } from './address-watch.ts';
 import { prepareLeases, startDhcp } from './dhcp-service.ts';
 import { watchDisks } from './disk-watch.ts';
+import { watchMounts } from './mount-watch.ts';
 import { directNetworks, type Starter, startBehindProxy, starters, startLocalPage } from './services.ts';
 import { Wiring, type WiringOptions } from './wiring.ts';
 
@@ -50,7 +51,7 @@ async function startServices(wiring: Wiring, options: FarmServerOptions, { core,
 
   live.watch();
   homeWatch.start();
-  core.push(watchDisks(live, log));
+  core.push(watchDisks(live, log), watchMounts(live, log));
   live.onPublish((published) => void prepareLeases(leases, published));
   await imagesChecked;
 }

@@ -110,6 +110,23 @@ it.each(['lab/images/old', 'lab/overlays/root/opt'])(
   },
 );
 
+it.each([
+  ['lab/shared/home', 'explain n1 /home/ann', /home is not mounted.*status 2$/s],
+  ['lab/shared/home', 'explain n1 /etc/issue', /status 0$/],
+  ['lab/images/debian-13', 'explain n1 /etc/issue', /debian-13 is not mounted.*status 2$/s],
+  ['lab/images/debian-13', 'doctor', /image debian-13: mount the disk/],
+])('without the disk of %s, farm %s takes no file for absent', async (point, line, output) => {
+  await addSchool();
+  expect(run(`farm ${line}`, point)).toMatch(output);
+});
+
+it('the server asks for a restart if a disk is replaced under it', { timeout: 150_000 }, () => {
+  const script = `mount --mkdir -t tmpfs sdb lab/shared/home; ${serve}
+    umount -l lab/shared/home; mount -t tmpfs sdc lab/shared/home
+    await grep disk.lost log`;
+  expect(run(script, 'lab/uploads')).toMatch(/shared.home.*restart the server.*\nstatus 0$/);
+});
+
 it('a line of fstab above a farm that is there stops no edit', () => {
   expect(run('farm user add ann --no-password', 'lab')).toMatch(/status 0$/);
 });

@@ -60,13 +60,15 @@ export function fstabPoints(fstab = '/etc/fstab'): readonly string[] {
 }
 
 /** Reads a file in the format of fstab(5). */
-export function mountTable(path: string): readonly { readonly point: string; readonly options: readonly string[] }[] {
+export function mountTable(
+  path: string,
+): readonly { readonly source: string; readonly point: string; readonly options: readonly string[] }[] {
   return (unlessError(['ENOENT', 'EACCES'], () => readFileSync(path, 'utf8')) ?? '').split('\n').flatMap((line) => {
     const [source = '', escaped = '', , options = ''] = line.trim().split(/[ \t]+/);
     if (source.startsWith('#') || !escaped.startsWith('/')) return [];
     const point = escaped.replace(/\\([0-7]{3})/g, (_all, octal: string) =>
       String.fromCharCode(Number.parseInt(octal, 8)),
     );
-    return [{ point, options: options.split(',') }];
+    return [{ source, point, options: options.split(',') }];
   });
 }

@@ -39,6 +39,7 @@ import { homeFindings } from '../../farm/users/home-findings.ts';
 import { passwordFindings } from '../../farm/users/password-findings.ts';
 import type { Feature } from '../../feature.ts';
 import { packProgram } from '../../image/boot/boot-pack.ts';
+import type { DamagedImage } from '../../image/manifest.ts';
 import { fetchStatus } from '../farm-status.ts';
 import { farmDirectory } from '../options.ts';
 import { builtinOverlays } from '../package.ts';
@@ -81,7 +82,7 @@ export function doctorCommand(features: readonly Feature[]): Command {
         programFinding(),
         ...(hasDeputyProgram() ? [] : [missingDeputyFinding]),
         ...(packProgram() === undefined ? [missingPackFinding] : imagesLacking(farm, 'usesPeers').map(oldImageFinding)),
-        ...diagnose(farm, { ...facts, damagedImages: damaged }),
+        ...diagnose(farm, { ...facts, damagedImages: [...withheldImages(farm), ...damaged] }),
         ...ineffectiveOverlayFindings(farm, trial),
         ...ineffectiveImageFindings(farm, trial),
         ...deviceFindings(farm, trial),
@@ -115,6 +116,15 @@ async function checkDiskActivity(directory: string): Promise<readonly Finding[]>
 async function fetchDiskActivity(directory: string): Promise<DiskActivity> {
   const reply = await callServer(directory, diskActivityPath, serverTimeoutMs);
   return reply?.status === 200 ? parseControlResponse(reply, readDiskActivity) : noDiskActivity;
+}
+
+/** An image on a missing disk needs no new build. */
+function withheldImages({ directory, nodes }: Farm): readonly DamagedImage[] {
+  const missing = missingDisks(directory, ['images']);
+  return imagesOf(nodes).flatMap((image) => {
+    const disk = diskHolding(missing, join(directory, 'images', image));
+    return disk === undefined ? [] : [{ image, error: 'its disk is missing', hint: `mount the disk of ${disk.path}` }];
+  });
 }
 
 /** While their disk is missing, nothing is known about the homes. */

@@ -8,6 +8,7 @@ import { lastVersion, readPrivateOver } from '../../tree/private/read-private.ts
 import type { TreeUser } from '../../tree/tree.ts';
 import { privateDirectory, sharedDirectory } from '../config/directory.ts';
 import { type Node, tagClient } from '../config/farm.ts';
+import { requireOwnDisks } from '../disks/missing.ts';
 import { Images, type ImageVersion } from '../images/images.ts';
 import type { Published } from '../published/live.ts';
 import { type Layers, rootLayerObject } from './explain-layers.ts';
@@ -37,8 +38,8 @@ export interface NodeRoot {
 }
 
 /**
- * Loads a node's root as seen by `user`. Throws `node.unknown`, `image.missing`, and image or journal corruption
- * errors.
+ * Loads a node's root as seen by `user`. Throws `node.unknown`, `disk.missing`, `image.missing`, and image or journal
+ * corruption errors.
  */
 export function nodeRoot(
   directory: string,
@@ -55,6 +56,7 @@ export function nodeRoot(
       'farm status lists the nodes',
     );
   }
+  requireOwnDisks(directory, [join('images', node.profile.image)]);
   const images = new Images(directory, overlay);
   const home = privateDirectory(directory, node.name);
   const current = images.current(node.profile.image);
@@ -84,6 +86,7 @@ export function explainNode(directory: string, published: Published, query: Path
   const crossing: MountLookup = (path) => {
     const shared = node.profile.shared.find((each) => each.path === `/${path}`);
     if (shared === undefined) return undefined;
+    requireOwnDisks(directory, [sharedDirectory('', shared.path)]);
     const place = sharedDirectory(directory, shared.path);
     const says = 'shared by all nodes of the profile';
     if (!existsSync(place))
