@@ -4,7 +4,7 @@ import { FarmError } from '../base/errors.ts';
 import type { Service } from '../base/service.ts';
 import { type HttpRoutes, startHttpServer } from '../boot/http/server.ts';
 import { controlSocket, stateDirectory } from '../farm/config/directory.ts';
-import { requireDisks, requireOwnDisks } from '../farm/disks/missing.ts';
+import { requireBootDisks } from '../farm/disks/missing.ts';
 import { readKey } from '../farm/edit/key-file.ts';
 import { announceAddresses, watchAddresses } from './address-watch.ts';
 import { prepareLeases, startDhcp } from './dhcp-service.ts';
@@ -83,9 +83,7 @@ export async function startFarmServer(options: FarmServerOptions): Promise<Servi
 
 /** The control socket opens first, because it is also the lock that keeps journals single-writer. */
 async function openControlSocket({ directory, log, clock }: FarmServerOptions, routes: HttpRoutes): Promise<Service> {
-  // No node boots without these. Any other missing disk is only withheld.
-  requireDisks(directory, ['state/private', 'state']);
-  requireOwnDisks(directory, ['images', 'overlays/root']);
+  requireBootDisks(directory);
   // A clone from git has no state, for which the socket would report a lack of permission.
   if (!existsSync(stateDirectory(directory))) readKey(directory);
   try {

@@ -103,12 +103,13 @@ it.each([
   expect(readdirSync(join(top, 'lab', part))).toEqual([]);
 });
 
-it.each(['lab/images/old', 'lab/overlays/root/opt'])(
-  'the server starts without the disk of %s, and doctor warns',
-  (point) => {
-    expect(run(`${serve}; farm doctor`, point)).toMatch(/^warn +disks .* is not mounted/m);
-  },
-);
+it.each([
+  ['lab/images/old', 'warn'],
+  ['lab/overlays/root/opt', 'warn'],
+  ['lab/state/swap-areas', 'BAD'],
+])('the server starts without the disk of %s, and doctor says %s', (point, state) => {
+  expect(run(`${serve}; farm doctor`, point)).toMatch(new RegExp(`^${state} +disks .* is not mounted`, 'm'));
+});
 
 it.each([
   ['lab/shared/home', 'explain n1 /home/ann', /home is not mounted.*status 2$/s],
@@ -118,6 +119,15 @@ it.each([
 ])('without the disk of %s, farm %s takes no file for absent', async (point, line, output) => {
   await addSchool();
   expect(run(`farm ${line}`, point)).toMatch(output);
+});
+
+it("the server drops the nodes' messages while their disk is missing", { timeout: 150_000 }, async () => {
+  await addSchool();
+  const script = `echo 'node_logs: true' >>lab/farm.yaml; ${serve}
+    curl -s --noproxy '*' --local-port 600-700 -d '{"__MONOTONIC_TIMESTAMP":"1","MESSAGE":"hello"}' http://10.11.0.1/journal
+    await grep logs.failed log`;
+  expect(run(script, 'lab/state/node-logs')).toMatch(/node-logs is not mounted.*\nstatus 0$/);
+  expect(readdirSync(join(top, 'lab/state/node-logs'))).toEqual([]);
 });
 
 it('the server asks for a restart if a disk is replaced under it', { timeout: 150_000 }, () => {

@@ -12,6 +12,7 @@ import {
 } from '../../base/files/mounts.ts';
 import { isBelow, isWithin } from '../../base/files/paths.ts';
 import type { IsMountPoint } from '../../tree/disk/object.ts';
+import { nodeLogsDirectory, swapDirectory } from '../config/directory.ts';
 import type { Farm } from '../config/farm.ts';
 import { identityAt, isEmpty, mountRecord, readRecords, recordsPath, writeRecords } from './records.ts';
 
@@ -67,6 +68,14 @@ export function requireOwnDisks(directory: string, parts: readonly string[]): vo
   const missing = missingDisks(directory, parts);
   const [disk] = parts.flatMap((part) => diskHolding(missing, join(directory, part)) ?? []);
   if (disk !== undefined) throw disk.error;
+}
+
+/** Throws unless the disks are there without which no node boots. Any other missing disk is only withheld. */
+export function requireBootDisks(directory: string): void {
+  const optional = [swapDirectory, nodeLogsDirectory].map((place) => truePath(resolve(place(directory))));
+  const disk = missingDisks(directory, ['state/private', 'state']).find(({ path }) => !optional.includes(path));
+  if (disk !== undefined) throw disk.error;
+  requireOwnDisks(directory, ['state/private', 'images', 'overlays/root']);
 }
 
 /** Returns the one of `missing` on which `path` lies. */

@@ -2,6 +2,7 @@
 import { appendFile, readFile, rename, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { unlessMissing } from '../../base/disk/async-fs.ts';
+import { refuseUnmounted } from '../../base/files/mounts.ts';
 import { chownToDirectoryOwner, makeOwnedDirectoryAsync } from '../../base/files/owner.ts';
 import { nodeLogsDirectory } from '../../farm/config/directory.ts';
 
@@ -14,6 +15,7 @@ export async function appendToLog(farm: string, node: string, text: string, limi
   const path = logPath(farm, node);
   await makeOwnedDirectoryAsync(nodeLogsDirectory(farm), 0o700);
   const size = (await unlessMissing(stat(path)))?.size ?? 0;
+  if (size === 0) refuseUnmounted(path, farm);
   const isFull = size > 0 && size + Buffer.byteLength(text) > limit / 2;
   if (isFull) await rename(path, `${path}.1`);
   await appendFile(path, text, { mode: 0o600 });

@@ -2,10 +2,11 @@
 // at a shutdown syncs it and renames it to ADDRESS.kept. Only such a file is ever served a second time.
 import { randomBytes } from 'node:crypto';
 import { type FileHandle, open, rename, rm, stat } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { Ipv4 } from '../../base/addresses.ts';
 import { ignoreGone } from '../../base/errors.ts';
 import { listDirectory } from '../../base/files/list-directory.ts';
+import { refuseUnmounted } from '../../base/files/mounts.ts';
 import { makeOwnedDirectory } from '../../base/files/owner.ts';
 import { syncDirectory } from '../../base/journal/journal.ts';
 import { run } from '../../base/processes.ts';
@@ -34,6 +35,7 @@ export class SwapFiles {
 
   /** Returns an empty file, whose disk space is reserved. */
   async allocate(address: Ipv4, bytes: number): Promise<SwapFile> {
+    refuseUnmounted(this.directory, dirname(this.directory));
     makeOwnedDirectory(this.directory, 0o700);
     const name = newOpenName(address);
     const path = join(this.directory, name);
@@ -50,6 +52,7 @@ export class SwapFiles {
 
   /** Returns the node's kept file, or `busy` while an export may still keep one. */
   async takeKept(address: Ipv4): Promise<SwapFile | 'busy' | 'gone'> {
+    refuseUnmounted(this.directory, dirname(this.directory));
     await this.removeAbandoned(`${address}-`);
     const names = listDirectory(this.directory);
     if (!names.includes(keptName(address)))
