@@ -24,7 +24,7 @@ interface OpenFile {
   users: number;
   /** The last user closes the file. Closing it earlier would let another file take its descriptor's number. */
   isEvicted: boolean;
-  /** It was written since its last sync began. Once it is closed, the kernel may forget a failure with the inode. */
+  /** The file was written since its last sync began. Once it is closed, the kernel may forget a failure. */
   isDirty: boolean;
 }
 

@@ -44,7 +44,7 @@ export class Journal<Entry> {
   /** Bytes in the file. */
   size: number;
   private dirty = false;
-  /** One at a time, since a failure is reported to only one of two concurrent syncs. */
+  /** Syncs run one at a time, since a failure is reported to only one of two concurrent ones. */
   private readonly syncs = new SharedRun(() => this.sync());
   private indentation: Indentation;
   /** An earlier process's lines that this one has not synced yet. */

@@ -22,7 +22,7 @@ export function renameChecker(
   );
   const membersOf = (key: string): readonly UserAccount[] => stored.get(key) ?? [];
   const linesOf = (key: string): readonly Person[] => membersOf(key).flatMap((each) => lineOf.get(each) ?? []);
-  // A list with most of her class would have her old line too. A shorter one may be a list of newcomers.
+  // A list with most of her class would have her old line too. A shorter one may be a list of new pupils.
   const hasClass = (key: string): boolean => 2 * linesOf(key).length >= Math.max(membersOf(key).length, 1);
   const teachers = membersOf('').filter(isTeacher);
   const hasTeachers = 2 * teachers.filter((each) => lineOf.has(each)).length >= teachers.length;
