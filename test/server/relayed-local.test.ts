@@ -14,6 +14,7 @@ import { Wiring, type WiringOptions } from '../../src/server/wiring.ts';
 import { temporaryDirectory } from '../tree/fixtures.ts';
 
 const config = `name: lab
+local_boot: firmware
 networks:
   main: { interface: eth1, address: 10.11.0.1/24 }
   far: { address: 10.12.0.0/24, via: main, router: 10.12.0.1 }
