@@ -10,7 +10,7 @@ export type { LoaderChoice } from './loader-choice.ts';
 /** `default` and `reinstall` boot the image; `shell` stops in its initramfs. */
 export type BootAction = 'default' | 'local' | 'memtest' | 'shell' | 'reinstall';
 
-/** What starts the disk of a UEFI machine for the action `local`. */
+/** The program that starts the disk of a UEFI machine for the action `local`. */
 export type LocalBoot = 'firmware' | 'loader';
 
 /** Everything that is needed to boot one node. */

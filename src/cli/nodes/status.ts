@@ -74,7 +74,7 @@ function statusText(status: FarmStatus, now: number, paragraphs: readonly ((stat
   return lines.join('');
 }
 
-/** It comes before the table, and is wrapped, since `--watch` cuts what does not fit the screen. */
+/** The text comes before the table, and is wrapped, since `--watch` cuts what does not fit the screen. */
 function loaderProblemText({ nodes }: FarmStatus): string {
   const stuck = nodes.filter(({ stage, problem }) => (stage === 'dhcp' || stage === 'loader') && problem !== undefined);
   const hints = new Map(stuck.map(({ problem }) => [problem?.reason, problem?.hint]));

@@ -334,7 +334,7 @@ export class Adoptions {
     const openNodes = () => inBoth(this.busy.nodesOpenTo(one), one.permittedNodes());
     const isOpen = (node: number, unfit = one.unfitNodes(), open = openNodes()): boolean =>
       (node === self || (open?.has(node) ?? true)) && !unfit.has(node) && (started?.allowed?.includes(node) ?? true);
-    // It is root on the host who has asked, and not the user.
+    // The request comes from root on the host, and not from the user.
     const mayGo = reason === 'asked' ? one.isPermittedOn(to) : !locked && isOpen(to);
     const { account } = one.prospect;
     const isWorthIt = account === undefined || account.times.awayMs >= departuresPerMoveOn * account.departureMs;
