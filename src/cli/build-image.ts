@@ -13,7 +13,7 @@ import { agentScripts, snapshotName } from '../image/agent-snapshot.ts';
 import { buildImage } from '../image/making/build.ts';
 import { lostCapabilitiesMessage } from '../image/making/nfs-limitations.ts';
 import { bootPackFile, squashfsFile } from '../image/manifest.ts';
-import { recipeNames } from '../image/recipe.ts';
+import { recipeNames, recipeWarnings } from '../image/recipe.ts';
 import { findIneffectiveFiles } from '../image/root/ineffective-files.ts';
 import { generateImageKey, readImageKey } from '../image/sign.ts';
 import { imageKeyFile } from '../server/node-files.ts';
@@ -40,8 +40,10 @@ export async function buildWithProgress(farm: string, recipe: string, sign = fal
       imagesDirectory: imagesDirectory(farm),
       recipe: found,
       kernel,
-      complete: (written) =>
-        featureSettings().reduce((done, feature) => feature.completeRecipe?.(done, loaded) ?? done, written),
+      complete: (written) => {
+        for (const warning of recipeWarnings(written)) console.error(`warning: ${warning}`);
+        return featureSettings().reduce((done, feature) => feature.completeRecipe?.(done, loaded) ?? done, written);
+      },
       signingKey,
       agent: {
         script: join(agentDirectory, 'farm-snapshot.cjs'),

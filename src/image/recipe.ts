@@ -1,13 +1,17 @@
 // Reads image recipes, the YAML files that list packages, files and settings of a node's root file system.
+
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { parseDocument } from 'yaml';
+import { type Document, parseDocument } from 'yaml';
 import * as z from 'zod';
 import { FarmError, systemCode } from '../base/errors.ts';
 import { readInput, refuseHugeFile } from '../base/files/read-input.ts';
+import { noBreakSpace, shebangProblem, withPlainLineEnds } from '../base/plain-spacing.ts';
+import { printable } from '../base/printable.ts';
 import { describeZodIssue, didYouMean, toValidationIssues, type ValidationIssue } from '../base/validation-errors.ts';
 import { type Checked, readYaml } from '../base/yaml/file.ts';
+import { withYamlSpacing } from '../base/yaml/spacing.ts';
 import { type ModuleChoice, type ModuleClassName, moduleClasses } from './formats/modules.ts';
 import { type Locale, localeFiles, localePatterns, resolveLocale } from './locale.ts';
 import { type Distribution, distributions } from './mirror.ts';
@@ -182,10 +186,19 @@ export function ownRecipe(directory: string, name: string): string | undefined {
   const path = resolve(directory, `${name}.yaml`);
   if (isRecipePath(name) || !statSync(path, { throwIfNoEntry: false })?.isFile()) return undefined;
   if (!recipeNames().includes(name)) return path;
-  const document = parseDocument(readInput(path).toString());
+  const document = recipeDocument(path);
   const isRecipe =
     document.errors.length > 0 || Object.keys(derivedRecipeSchema.shape).some((key) => document.has(key));
   return isRecipe ? path : undefined;
+}
+
+/** Parses a recipe file with the repairs of line ends and spaces that loading it makes. It may be invalid. */
+export function recipeDocument(path: string): Document {
+  const text = readInput(path).toString();
+  const file = readYaml(text, path, (data) =>
+    derivedRecipeSchema.safeParse(data).success ? { data } : { issues: [] },
+  );
+  return parseDocument(file.kind === 'data' ? file.text : withYamlSpacing(text));
 }
 
 /** Resolves the `from` of the recipe at `path`. A recipe that hides a built-in one can still be made from that. */
@@ -199,7 +212,7 @@ function lineageOf(path: string): ReadonlySet<string> {
   const paths = new Set([path]);
   for (const each of paths) {
     if (!statSync(each, { throwIfNoEntry: false })?.isFile()) break;
-    const from = parseDocument(readInput(each).toString()).get('from');
+    const from = recipeDocument(each).get('from');
     if (typeof from === 'string') paths.add(resolve(dirname(each), isRecipePath(from) ? from : `${from}.yaml`));
   }
   return paths;
@@ -354,18 +367,48 @@ function repositoryKey(name: string, file: string, recipe: string): Buffer {
   );
 }
 
+/** Returns what is probably a mistake in the recipe's files and scripts, but may be meant. */
+export function recipeWarnings({ files, scripts }: Pick<Recipe, 'files' | 'scripts'>): readonly string[] {
+  return [
+    ...files.flatMap((file) => {
+      const problem = file.kind === 'file' ? shebangProblem(file.content) : undefined;
+      return problem === undefined ? [] : [`/${file.path} of the recipe cannot run: ${problem}`];
+    }),
+    ...scripts.flatMap(({ name, content }) => {
+      const lines = content.includes(0) ? [] : content.toString().split('\n');
+      const line = lines.find((each) => noBreakSpace.test(each.replace(/"[^"]*"|'[^']*'|#.*/g, '')));
+      return line === undefined
+        ? []
+        : [
+            `${name} has a no-break space, which a shell does not take for a space: ${printable(line.trim().slice(0, 80))}`,
+          ];
+    }),
+  ];
+}
+
 /** A script that names no interpreter runs in a shell that stops at the first error. */
 function recipeScript(script: z.infer<typeof scriptSchema>, index: number, recipe: string): RecipeScript {
   const isFile = typeof script === 'string';
   const name = `script ${isFile ? script : index + 1} of ${basename(recipe)}`;
-  const content = isFile
+  const written = isFile
     ? readBeside(recipe, script, 'which scripts: names (a command needs run: in front of it)')
     : Buffer.from(script.run);
-  const start = content.toString('latin1', 0, 256);
-  if (/^.*\r\n/.test(start))
-    throw new FarmError('recipe.invalid', `${name} has Windows line endings`, 'convert the file with dos2unix');
+  const content = hasCrLineEnds(written)
+    ? Buffer.from(withPlainLineEnds(written.toString('latin1')), 'latin1')
+    : written;
+  const problem = shebangProblem(content);
+  if (problem !== undefined)
+    throw new FarmError('recipe.invalid', `${name} cannot run: ${problem}`, 'correct the script');
+  const start = content.toString('latin1', 0, 4);
   const isProgram = start.startsWith('#!') || start.startsWith('\x7fELF');
   return { name, content: isProgram ? content : Buffer.concat([Buffer.from('#!/bin/sh -e\n'), content]) };
+}
+
+/** The first line decides, since a CR further down may be data. So may anything in a file with a NUL. */
+function hasCrLineEnds(script: Buffer): boolean {
+  if (script.includes(0)) return false;
+  const text = script.toString('latin1');
+  return text.includes('\n') ? /^[^\n]*\r\n/.test(text) : /^#.*\r|\r$/.test(text);
 }
 
 function readBeside(recipe: string, file: string, role: string): Buffer {

@@ -55,7 +55,7 @@ export function decodePublicKeys(file: Buffer): Buffer | undefined {
 /** Skips the armor's headers and checksum (RFC 4880, 6.2). */
 function decodeArmor(block: string): Buffer {
   const [body = ''] = block.split(armorEnd);
-  const lines = body.split('\n').filter((line) => /^[A-Za-z0-9+/]+=*$/.test(line.trim()));
+  const lines = body.split(/[\r\n]/).filter((line) => /^[A-Za-z0-9+/]+=*$/.test(line.trim()));
   return Buffer.from(lines.join(''), 'base64');
 }
 

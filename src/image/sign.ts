@@ -1,4 +1,5 @@
 // Image keys and signatures: RSA PKCS #1 v1.5 with SHA-256 (RFC 8017 8.2), which nodes can verify with busybox dc.
+
 import { createPrivateKey, createPublicKey, createSign, generateKeyPairSync, type KeyObject, sign } from 'node:crypto';
 import { createReadStream, existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -6,6 +7,7 @@ import { errorMessage, FarmError, systemCode } from '../base/errors.ts';
 import { chownToDirectoryOwner } from '../base/files/owner.ts';
 import { readInput } from '../base/files/read-input.ts';
 import { createSecretFile } from '../base/files/replace-file.ts';
+import { withPlainSpacing } from '../base/plain-spacing.ts';
 
 /** 128-bit security (NIST SP 800-57); dc verifies it in seconds even on old machines. */
 const modulusBits = 3072;
@@ -19,7 +21,7 @@ export const signatureSuffix = '.sig';
 export function readImageKey(path: string): KeyObject | undefined {
   let text: string;
   try {
-    text = readInput(path).toString();
+    text = withPlainSpacing(readInput(path).toString());
   } catch (error) {
     if (systemCode(error) === 'ENOENT') return undefined;
     throw new FarmError(

@@ -1,6 +1,8 @@
 // Renders overlay templates (`.hbs`, Handlebars) per farm or per node. Other files pass through unchanged.
+
 import { errorMessage, FarmError } from '../base/errors.ts';
 import { encodeLossless } from '../base/lossless-text.ts';
+import { shebangProblem } from '../base/plain-spacing.ts';
 import type { OverlayFile } from '../tree/graft.ts';
 import { overlayPathError } from '../tree/tags/overlay-path.ts';
 import { parseTaggedName } from '../tree/tags/tags.ts';
@@ -52,12 +54,19 @@ export function sourceRenderer(context: RenderContext): (source: OverlaySource) 
   const scopes = scopesOf(context);
   return (source) => {
     try {
-      return renderSource(source, scopes);
+      const rendered = renderSource(source, scopes);
+      return { ...rendered, warning: rendered.warning ?? scriptWarning(rendered.files[0]) };
     } catch (error) {
       if (!(error instanceof FarmError)) throw error;
       return { files: [], fault: { error, more: 0 } };
     }
   };
+}
+
+/** A plain file reaches the nodes byte for byte, so it is not repaired. */
+function scriptWarning(file: OverlayFile | undefined): string | undefined {
+  const problem = file?.body.kind === 'bytes' ? shebangProblem(file.body.bytes) : undefined;
+  return problem && `${file?.origin} cannot run on the nodes: ${problem}`;
 }
 
 /** Merges one source's files into `files`. Skips duplicate paths and returns an error for the first. */

@@ -1,6 +1,8 @@
 // Decodes a template file and parses its optional header line, which sets mode, owner and file type.
+
 import { FarmError } from '../base/errors.ts';
 import { decodeLossless } from '../base/lossless-text.ts';
+import { withPlainSpaces } from '../base/plain-spacing.ts';
 
 /** A numeric id, or a user or group name resolved per image. */
 export type Account = number | string;
@@ -21,12 +23,7 @@ export interface TemplateFile {
 /** `origin` names the file in errors. Throws `FarmError` `overlay.encoding` or `overlay.header`. */
 export function readTemplateFile(bytes: Buffer, origin: string): TemplateFile {
   const bomLength = bytes.subarray(0, 3).equals(utf8Bom) ? 3 : 0;
-  const {
-    isPlain,
-    isCrlf: _isCrlf,
-    length,
-    ...settings
-  } = readHeader(bytes.toString('latin1', bomLength, bomLength + maxHeaderBytes), origin);
+  const { isPlain, isCrlf: _isCrlf, length, ...settings } = readHeader(startOf(bytes.subarray(bomLength)), origin);
   if (isPlain) return { ...settings, content: bytes.subarray(bomLength + length) };
   const content = textOf(bytes, origin);
   const {
@@ -34,19 +31,25 @@ export function readTemplateFile(bytes: Buffer, origin: string): TemplateFile {
     isCrlf,
     length: _length,
     ...header
-  } = readHeader(content.slice(0, maxHeaderBytes), origin);
+  } = readHeader(withPlainSpaces(content.slice(0, maxHeaderBytes)), origin);
   return { ...header, content: isCrlf ? content.replaceAll('\n', '\r\n') : content };
 }
 
 const maxHeaderBytes = 1024;
 const utf8Bom = Buffer.from('\ufeff');
 
+/** Returns a character for each byte, with spaces for those of a no-break space. */
+function startOf(bytes: Buffer): string {
+  const text = bytes.toString('latin1', 0, maxHeaderBytes);
+  return text.replace(/\xc2\xa0|\xe2\x80[\x87\xaf]/g, (found) => ' '.repeat(found.length));
+}
+
 /** Strips the BOM and normalizes line endings to LF. */
 function textOf(bytes: Buffer, origin: string): string {
   const text = decoded(bytes, origin);
   if (text.includes('\0'))
     throw new FarmError('overlay.encoding', `${origin}: the template has NUL characters`, 'save it as UTF-8');
-  return text.includes('\n') ? text.replaceAll('\r\n', '\n') : text.replaceAll('\r', '\n');
+  return text.includes('\n') ? text.replace(/\r{1,2}\n/g, '\n') : text.replaceAll('\r', '\n');
 }
 
 /** Detects UTF-16 by its BOM. Otherwise preserves invalid UTF-8 bytes, since their encoding is unknown. */
@@ -73,7 +76,7 @@ interface Header extends Omit<TemplateFile, 'content'> {
 
 /** Parses a first-line comment. Ordinary comments are ignored; settings must be valid. */
 function readHeader(text: string, origin: string): Header {
-  const [line = '', raw = ''] = /^[ \t]*\{\{~?!(?:--)?([^\n]*?)(?:--)?~?\}\}(?:[ \t]*(?:\r?\n|$))?/.exec(text) ?? [];
+  const [line = '', raw = ''] = /^[ \t]*\{\{~?!(?:--)?([^\n]*?)(?:--)?~?\}\}(?:[ \t]*(?:\r*\n|\r|$))?/.exec(text) ?? [];
   const comment = raw.trim();
   const words = comment.split(/[\s,]+/).filter((word) => word !== '');
   const isHeader = isMeantAsSettings(comment) || (words.length > 0 && words.every((word) => setting.test(word)));

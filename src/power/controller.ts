@@ -53,7 +53,7 @@ function passwordIn(path: string): string {
       error,
     );
   }
-  const [password = ''] = text.split(/\r?\n/, 1);
+  const [password = ''] = text.split(/[\r\n]/, 1);
   if (password === '')
     throw new FarmError(
       'power.password',

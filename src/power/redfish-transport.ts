@@ -5,6 +5,7 @@ import { resolve } from 'node:path';
 import { TLSSocket } from 'node:tls';
 import { errorMessage, FarmError, systemCode } from '../base/errors.ts';
 import { readInput } from '../base/files/read-input.ts';
+import { withPlainSpacing } from '../base/plain-spacing.ts';
 import type { RedfishResponse, RedfishTransport } from './redfish-response.ts';
 import type { RedfishPower } from './setting.ts';
 
@@ -20,7 +21,8 @@ const maxRedirects = 3;
 /** Returns a transport that throws `power.silent`, `power.certificate` and `power.redfish`. */
 export function openRedfish(address: string, { insecure, ca }: RedfishPower, directory: string): RedfishTransport {
   const service = new URL(`https://${address}/`);
-  const named = insecure === true || ca === undefined ? undefined : readInput(resolve(directory, ca)).toString();
+  const named =
+    insecure === true || ca === undefined ? undefined : withPlainSpacing(readInput(resolve(directory, ca)).toString());
   const trust = { rejectUnauthorized: insecure !== true };
   return async ({ method, link, body, headers: own }) => {
     const text = body === undefined ? undefined : JSON.stringify(body);

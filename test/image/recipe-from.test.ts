@@ -166,7 +166,7 @@ describe('repositories and scripts', () => {
     [repository('suite: ./, components: [main]'), 'has no components'],
     [repository('suite: stable main'), 'expected a suite'],
     ['scripts: [make install]', 'a command needs run:'],
-    ['scripts: [run: "true\\r\\n"]', 'Windows line endings'],
+    ['scripts: [run: "#!/bin/sh\\u00a0-e\\ntrue"]', 'no-break space'],
     ['base: busybox\nscripts: [run: ls]', 'runs no scripts'],
   ])('are refused: %j', (keys, message) => {
     expect(() => loadRecipe(write('own.yaml', `from: debian-13\n${keys}`))).toThrow(message);

@@ -1,14 +1,16 @@
 // Parses and validates a YAML file, reporting errors with line and column.
+
 import { type Document, isMap, isNode, isPair, isScalar, isSeq, LineCounter, parseDocument } from 'yaml';
 import type { ValidationIssue } from '../validation-errors.ts';
+import { noBreakSpaceNote, withYamlSpacing } from './spacing.ts';
 import { AliasError, plainValue } from './value.ts';
 
 /** Validated data, or all validation errors. */
 export type Checked<Data> = { readonly data: Data } | { readonly issues: readonly ValidationIssue[] };
 
-/** The data of a YAML file; or a message, which begins with `file:line:column:`. */
+/** The data of a YAML file, with the text that had them; or a message, which begins with `file:line:column:`. */
 export type YamlFile<Data> =
-  | { readonly kind: 'data'; readonly data: Data }
+  | { readonly kind: 'data'; readonly data: Data; readonly text: string }
   | { readonly kind: 'syntax'; readonly message: string }
   | { readonly kind: 'invalid'; readonly message: string; readonly withoutPositions: string };
 
@@ -17,13 +19,24 @@ const maxReportedErrors = 40;
 
 /**
  * Parses `text`; `file` is used in messages. `prepare` may modify the document before `check` validates its plain
- * value.
+ * value. A text that is refused is read again with plain line ends and spaces.
  */
 export function readYaml<Data>(
   text: string,
   file: string,
   check: (value: unknown) => Checked<Data>,
   prepare: (document: Document) => void = () => {},
+): YamlFile<Data> {
+  const written = readExactly(text, file, check, prepare);
+  const repaired = written.kind === 'data' ? text : withYamlSpacing(text);
+  return repaired === text ? written : readExactly(repaired, file, check, prepare);
+}
+
+function readExactly<Data>(
+  text: string,
+  file: string,
+  check: (value: unknown) => Checked<Data>,
+  prepare: (document: Document) => void,
 ): YamlFile<Data> {
   const lines = new LineCounter();
   // The parser's duplicate key check is quadratic and takes seconds for thousands of nodes.
@@ -36,7 +49,7 @@ export function readYaml<Data>(
   if (error !== undefined) {
     return {
       kind: 'syntax',
-      message: `${location(error.pos[0])}: ${error.message.replace(/ at line \d+, column \d+:?[\s\S]*/, '')}`,
+      message: `${location(error.pos[0])}: ${error.message.replace(/ at line \d+, column \d+:?[\s\S]*/, '')}${noBreakSpaceNote(text, error.pos[0])}`,
     };
   }
   prepare(document);
@@ -49,14 +62,16 @@ export function readYaml<Data>(
   }
   const duplicates = [...duplicateKeys(document.contents, [])];
   const result = duplicates.length > 0 ? { issues: duplicates } : check(value);
-  if ('data' in result) return { kind: 'data', data: result.data };
+  if ('data' in result) return { kind: 'data', data: result.data, text };
   const errors: readonly LocatedIssue[] = result.issues;
   const shown = errors.slice(0, maxReportedErrors);
   const rest = errors.length > maxReportedErrors ? [`and ${errors.length - maxReportedErrors} more`] : [];
   const plain = ({ path, message }: LocatedIssue): string =>
     path.length === 0 ? message : `${path.join('.')}: ${message}`;
-  const positioned = (each: LocatedIssue): string =>
-    `${location(each.offset ?? offsetOf(document, each.path))}: ${plain(each)}`;
+  const positioned = (each: LocatedIssue): string => {
+    const offset = each.offset ?? offsetOf(document, each.path);
+    return `${location(offset)}: ${plain(each)}${noBreakSpaceNote(text, offset)}`;
+  };
   return {
     kind: 'invalid',
     message: [...shown.map(positioned), ...rest].join('\n'),

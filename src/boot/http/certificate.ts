@@ -1,10 +1,12 @@
 // Loads and validates the TLS certificate and key, and reloads them on renewal.
+
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
 import type { Clock } from '../../base/clock.ts';
 import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
 import { readInput } from '../../base/files/read-input.ts';
 import type { Log } from '../../base/log.ts';
+import { withPlainSpacing } from '../../base/plain-spacing.ts';
 
 /** Each is a path or PEM text. The certificate may be followed by its issuer chain. */
 export interface TlsFiles {
@@ -69,7 +71,7 @@ export function readTls(files: TlsFiles): TlsMaterial {
 function readPem(source: string, what: string): string {
   if (pem.test(source)) return source;
   try {
-    return readInput(source).toString();
+    return withPlainSpacing(readInput(source).toString());
   } catch (error) {
     if (systemCode(error) === 'ENOENT') {
       throw new FarmError(

@@ -4,7 +4,7 @@ import { stringify } from 'yaml';
 import { type Ipv4, inNetwork } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
 import { readFileArgument, readInput } from '../../base/files/read-input.ts';
-import { loadFarm } from '../../farm/config/config.ts';
+import { editableText, loadFarm } from '../../farm/config/config.ts';
 import { configFile } from '../../farm/config/directory.ts';
 import { macsOf, type Network, type Node } from '../../farm/config/farm.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
@@ -136,7 +136,7 @@ export function nodeExport(): Command {
       if (format === 'csv')
         process.stdout.write([csvLine(csvColumns), ...nodes.map((node) => csvLine(csvCells(node)))].join(''));
       else {
-        const written = nodesAsWritten(readInput(join(directory, configFile)).toString());
+        const written = nodesAsWritten(editableText(readInput(join(directory, configFile)), directory));
         const data = { nodes: Object.fromEntries(nodes.map(({ name }) => [name, written[name]])) };
         report({ json: format === 'json' }, data, () => stringify(data));
       }

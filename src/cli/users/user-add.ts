@@ -3,8 +3,7 @@
 import { join } from 'node:path';
 import { Command, Option } from 'commander';
 import { readInput } from '../../base/files/read-input.ts';
-import { decodeLossless } from '../../base/lossless-text.ts';
-import { parseFarm } from '../../farm/config/config.ts';
+import { editableText, parseFarm } from '../../farm/config/config.ts';
 import { configFile } from '../../farm/config/directory.ts';
 import { editAccounts } from '../../farm/edit/history/edit-accounts.ts';
 import { entrySpans } from '../../farm/edit/map-text.ts';
@@ -64,7 +63,7 @@ async function addUser(directory: string, login: string, options: AddOptions): P
     return entryMaker([person], taken)(person, login);
   };
   // The user is checked before the prompt, and again if farm.yaml was edited meanwhile.
-  const checkedText = decodeLossless(readInput(join(directory, configFile)));
+  const checkedText = editableText(readInput(join(directory, configFile)), directory);
   const checked = entryFor(checkedText);
   const { secret, made } = await choosePassword(login, options);
   const hashes = await hashSecrets([secret]);

@@ -1,6 +1,8 @@
 // Converts later map formats to openMosix's. MOSIX2 uses `host count [flags]` lines and numbers nodes in file order
 // (docs/reference/openmosix.md 1.5).
+
 import { FarmError } from '../../base/errors.ts';
+import { withPlainSpacing } from '../../base/plain-spacing.ts';
 import { formatEntries, maxNodeId, parseMap } from './map.ts';
 import type { MapWarning } from './map-entry.ts';
 
@@ -20,7 +22,7 @@ const flagMeanings: Readonly<Record<string, string>> = { o: 'outsider', p: 'prox
  * `FarmError` `map.invalid`, or `map.grid` for unsupported MOSIX2 grids. `source` is used in messages.
  */
 export function importMap(text: string, source = 'the map'): ImportedMap {
-  const lines = text
+  const lines = withPlainSpacing(text)
     .replace(/^\ufeff/, '')
     .split('\n')
     .map((raw, index) => ({ line: index + 1, words: splitFields(raw) }))

@@ -1,6 +1,8 @@
 // Reads and writes openmosix.map, the nodes' ids and addresses, as openMosix's setpe(1) and HOWTO describe it.
+
 import { type Ipv4, ipv4Number, parseIpv4 } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
+import { withPlainSpacing } from '../../base/plain-spacing.ts';
 import { type MapEntry, type MapProblem, type MapWarning, mapWarnings, relationProblems } from './map-entry.ts';
 
 /** Places where openMosix looked for its map, newest name first; the first file that exists is the map. */
@@ -35,7 +37,7 @@ export function parseMap(text: string, source = 'openmosix.map'): ParsedMap {
   }
   const entries: MapEntry[] = [];
   const problems: MapProblem[] = [];
-  for (const [index, raw] of text
+  for (const [index, raw] of withPlainSpacing(text)
     .replace(/^\ufeff/, '')
     .split('\n')
     .entries()) {

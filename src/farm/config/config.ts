@@ -1,7 +1,9 @@
 import { join } from 'node:path';
 import { FarmError, systemCode } from '../../base/errors.ts';
 import { readInput } from '../../base/files/read-input.ts';
+import { decodeLossless } from '../../base/lossless-text.ts';
 import { readYaml } from '../../base/yaml/file.ts';
+import { withYamlSpacing } from '../../base/yaml/spacing.ts';
 import { configFile } from './directory.ts';
 import type { Farm } from './farm.ts';
 import { readNodeLines } from './node-lines.ts';
@@ -55,6 +57,14 @@ export function parseFarm(text: string, directory: string): Farm {
       'the file must be valid YAML 1.2; check the indentation, the quotes and each `*name` at that place',
     );
   throw new InvalidConfigError(file.message, file.withoutPositions);
+}
+
+/** Returns the text of a farm.yaml for editing, with the repairs of line ends and spaces that `parseFarm` makes. */
+export function editableText(bytes: Buffer, directory: string): string {
+  const text = decodeLossless(bytes);
+  if (withYamlSpacing(text) === text) return text;
+  const file = readYaml(text, configFile, (value) => validateFarm(value, directory), keepVarsSpelling);
+  return file.kind === 'data' ? file.text : withYamlSpacing(text);
 }
 
 /**

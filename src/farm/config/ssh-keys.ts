@@ -1,5 +1,7 @@
 // Generates SSH host keys and validates user keys: OpenSSH's PROTOCOL.key, RFC 4253 6.6, RFC 8709.
+
 import { createPrivateKey, createPublicKey } from 'node:crypto';
+import { noBreakSpace } from '../../base/plain-spacing.ts';
 import { hmac } from '../../base/secrets.ts';
 
 export interface HostKey {
@@ -98,8 +100,10 @@ const keyTypes: readonly string[] = [
 /** Validates an authorized_keys line without options. Returns what was expected, or undefined if valid. */
 export function publicKeyProblem(line: string): string | undefined {
   if (/-----BEGIN/.test(line)) return 'a public key, not a private one: use the contents of the file that ends in .pub';
+  if (line.includes('\r')) return 'one line, without the carriage return (CR) of a Windows line end';
   if (/\p{Cc}/u.test(line)) return 'one line: use the contents of the file that ends in .pub';
   const [type = '', base64 = ''] = line.split(' ');
+  if (noBreakSpace.test(type + base64)) return 'plain spaces between the parts of the key, not no-break spaces';
   const wanted = 'a public key as in ~/.ssh/id_ed25519.pub';
   if (!keyTypes.includes(type)) return `${wanted}: it begins with ${keyTypes.join(', ')}`;
   const blob = Buffer.from(base64, 'base64');

@@ -2,8 +2,8 @@ import { join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
 import { readInput } from '../../base/files/read-input.ts';
 import { replaceFile } from '../../base/files/replace-file.ts';
-import { decodeLossless, encodeLossless } from '../../base/lossless-text.ts';
-import { parseFarm } from '../config/config.ts';
+import { encodeLossless } from '../../base/lossless-text.ts';
+import { editableText, parseFarm } from '../config/config.ts';
 import { configFile } from '../config/directory.ts';
 import type { Farm } from '../config/farm.ts';
 import { underLock } from './config-lock.ts';
@@ -45,7 +45,7 @@ export function editLockedConfig(
   const path = join(directory, configFile);
   for (let attempt = 0; attempt < maxAttempts; attempt++) {
     const bytes = readInput(path);
-    const before = decodeLossless(bytes);
+    const before = editableText(bytes, directory);
     const after = edit(before);
     const edited = { farm: parseFarm(after, directory), before, after };
     if (dryRun) return edited;

@@ -1,10 +1,11 @@
 // Finds and writes user recipes (NAME.yaml in the farm directory) for `farm image recipe`.
+
 import { existsSync } from 'node:fs';
 import { dirname, relative, resolve } from 'node:path';
 import { isSeq, parseDocument } from 'yaml';
 import { FarmError } from '../../base/errors.ts';
-import { readInput } from '../../base/files/read-input.ts';
 import { replaceFile } from '../../base/files/replace-file.ts';
+import { withPlainSpaces } from '../../base/plain-spacing.ts';
 import {
   imageNamePattern,
   isPackageName,
@@ -12,6 +13,7 @@ import {
   loadRecipe,
   ownRecipe,
   parseRecipe,
+  recipeDocument,
   recipeNames,
 } from '../../image/recipe.ts';
 import { configFile } from '../config/directory.ts';
@@ -39,7 +41,11 @@ export function writeOwnRecipe(
       'use lower-case letters, digits, dots and hyphens, and not the name farm',
     );
   }
-  const wrong = packages.find((each) => !isPackageName(each));
+  // A shell splits a pasted list, or $(cat FILE), at neither CR nor no-break spaces.
+  const names = packages.flatMap((each) =>
+    each === '' ? [each] : (withPlainSpaces(each).replaceAll('\r', ' ').match(/[^ ]+/g) ?? []),
+  );
+  const wrong = names.find((each) => !isPackageName(each));
   if (wrong !== undefined) {
     throw new FarmError(
       'recipe.invalid',
@@ -53,8 +59,8 @@ export function writeOwnRecipe(
     throw new FarmError('recipe.invalid', `${path} exists already`, 'leave out --from to add packages to it');
   if (exists) loadRecipe(path);
   const base = from ?? (recipeNames().includes(name) ? name : 'debian-13');
-  const document = parseDocument(exists ? readInput(path).toString() : firstText(path, base));
-  for (const each of packages) {
+  const document = exists ? recipeDocument(path) : parseDocument(firstText(path, base));
+  for (const each of names) {
     const list = document.get('packages');
     if (!isSeq(list)) document.set('packages', document.createNode([each]));
     else if (!list.toJSON().includes(each)) list.add(document.createNode(each));

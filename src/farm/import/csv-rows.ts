@@ -1,10 +1,13 @@
 // Splits the text of a table into rows and cells, and writes a row (RFC 4180).
+import { noBreakSpace } from '../../base/plain-spacing.ts';
 import { invalid } from './imported.ts';
 
 export interface Row {
   readonly line: number;
   readonly cells: readonly string[];
 }
+
+const padding = `(?: |${noBreakSpace.source})*`;
 
 /** Parses CSV (RFC 4180 2). `index` is the number of preceding lines in the file. */
 export function csvRows(
@@ -14,7 +17,7 @@ export function csvRows(
 ): readonly Row[] {
   const { separator } = start;
   const cellPattern = new RegExp(
-    `(?:[ ]*"((?:[^"]|"")*)"[ ]*|([^"\\${separator}\\r\\n][^\\${separator}\\r\\n]*)?)(\\${separator}|\\r?\\n|$)`,
+    `(?:${padding}"((?:[^"]|"")*)"${padding}|([^"\\${separator}\\r\\n][^\\${separator}\\r\\n]*)?)(\\${separator}|\\r?\\n|$)`,
     'y',
   );
   const rows: Row[] = [];

@@ -1,4 +1,6 @@
 // Recognises the format of a list of machines, and reads it: `farm node import`.
+import { withPlainSpaces } from '../../base/plain-spacing.ts';
+import { withYamlSpacing } from '../../base/yaml/spacing.ts';
 import { hasHeading, importCsv } from './csv.ts';
 import { type IsFarmAddress, importDhcpd } from './dhcpd.ts';
 import { importDnsmasq, isHostsLine } from './dnsmasq.ts';
@@ -44,7 +46,13 @@ export function importNodes(
   included: ReadIncluded = noIncludes,
   fits: IsFarmAddress = () => true,
 ): Imported {
-  return readers[format](text, source, included, fits);
+  return readers[format](respaced(text, format), source, included, fits);
+}
+
+/** A no-break space stays where it may be data: in the cells of a table, and in the values of YAML and JSON. */
+function respaced(text: string, format: ImportFormat): string {
+  if (format === 'csv') return text;
+  return ['yaml', 'json', 'warewulf', 'kea'].includes(format) ? withYamlSpacing(text) : withPlainSpaces(text);
 }
 
 /** Matched after stripping comment lines; the first match wins. */
@@ -62,7 +70,8 @@ const signatures: readonly (readonly [ImportFormat, RegExp])[] = [
 ];
 
 /** Guesses a list's format. */
-export function formatOf(text: string): ImportFormat {
+export function formatOf(written: string): ImportFormat {
+  const text = withPlainSpaces(written);
   if (/^"?#node"?,.*\bdisable\b/m.test(text)) return 'xcat';
   const lines = text.split('\n').filter((line) => !/^\s*(?:#|\/\/|$)/.test(line));
   const bare = lines.join('\n');

@@ -1,8 +1,10 @@
 // Resolves includes in dhcpd, dnsmasq and Kea configurations.
+
 import { readdirSync, realpathSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { errorMessage, systemCode } from '../../base/errors.ts';
 import { readInput } from '../../base/files/read-input.ts';
+import { withPlainSpaces } from '../../base/plain-spacing.ts';
 import { invalid, type MachineList } from './imported.ts';
 import { listText } from './list-text.ts';
 
@@ -51,7 +53,7 @@ export function includesOf(file: string): ReadIncluded {
       if (once && seen.has(real)) return;
       if (open.has(real)) throw invalid(place, `${name} includes itself`);
       if (++count > maxFiles) throw invalid(place, `more than ${maxFiles} files are included`);
-      const text = listText(readInput(name), name);
+      const text = withPlainSpaces(listText(readInput(name), name));
       open.add(real);
       seen.add(real);
       read(text, name);

@@ -1,5 +1,6 @@
 // Decodes a list as UTF-8, UTF-16 or Windows-1252, with any line endings. Rejects workbooks and other binary files.
 
+import { withPlainLineEnds } from '../../base/plain-spacing.ts';
 import { invalid } from './imported.ts';
 import { decodeWindows1252 } from './windows-1252.ts';
 
@@ -15,7 +16,7 @@ export function listText(bytes: Buffer, source: string, decodeOther = decodeWind
   const whole = decoded(bytes, decodeOther);
   const text = whole.endsWith('\x1a') ? whole.slice(0, -1) : whole; // DOS ends a text with Ctrl-Z
   if (text.includes('\0')) throw invalid(source, 'it is a binary file, not a list');
-  return printable(text.replace(/\r\n?/g, '\n'));
+  return printable(withPlainLineEnds(text));
 }
 
 /** Replaces control characters, because error messages quote the input. */

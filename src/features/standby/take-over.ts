@@ -7,8 +7,9 @@ import type { Clock } from '../../base/clock.ts';
 import { FarmError } from '../../base/errors.ts';
 import { chownToDirectoryOwner } from '../../base/files/owner.ts';
 import { replaceFile } from '../../base/files/replace-file.ts';
+import { encodeLossless } from '../../base/lossless-text.ts';
 import { openArp } from '../../base/network/arp.ts';
-import { loadFarm } from '../../farm/config/config.ts';
+import { editableText, loadFarm } from '../../farm/config/config.ts';
 import { configFile, locksJournal, stateDirectory } from '../../farm/config/directory.ts';
 import type { Farm } from '../../farm/config/farm.ts';
 import { trustOf } from '../../farm/config/trust.ts';
@@ -111,12 +112,12 @@ async function useOwnNics(copy: string): Promise<void> {
   const before = serverAddresses(loadFarm(copy));
   for (const [index, { network, nic }] of (await onOwnNics(before)).entries()) {
     if (nic === before[index]?.nic) continue;
-    const text = readFileSync(path, 'utf8');
+    const text = editableText(readFileSync(path), copy);
     const name = parseDocument(text, { uniqueKeys: false }).getIn(['networks', network, 'interface'], true);
     const [start, end] = (isScalar(name) ? name.range : undefined) ?? [];
     if (start === undefined)
       throw new FarmError('standby.nic', `cannot edit ${path}`, `write \`interface: ${nic}\` in network ${network}`);
-    replaceFile(path, `${text.slice(0, start)}${JSON.stringify(nic)}${text.slice(end)}`);
+    replaceFile(path, encodeLossless(`${text.slice(0, start)}${JSON.stringify(nic)}${text.slice(end)}`));
   }
 }
 

@@ -3,8 +3,7 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { FarmError } from '../../../base/errors.ts';
 import { readInput } from '../../../base/files/read-input.ts';
-import { decodeLossless } from '../../../base/lossless-text.ts';
-import { parseFarm } from '../../../farm/config/config.ts';
+import { editableText, parseFarm } from '../../../farm/config/config.ts';
 import { configFile } from '../../../farm/config/directory.ts';
 import type { Farm } from '../../../farm/config/farm.ts';
 import type { EditedConfig } from '../../../farm/edit/edit-config.ts';
@@ -49,7 +48,7 @@ export class UserImport {
     this.directory = directory;
     this.people = people;
     this.options = options;
-    this.planned = this.planFor(decodeLossless(readInput(join(directory, configFile))));
+    this.planned = this.planFor(editableText(readInput(join(directory, configFile)), directory));
     this.plan = this.planned.plan;
   }
 
