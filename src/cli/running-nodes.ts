@@ -25,7 +25,7 @@ const bootSilenceMs = 60_000;
 /**
  * Returns true if the node has mounted its root or is about to. A system without an agent never reports after mounting.
  */
-function isRunning({ stage, lastSeen = 0 }: NodeStatus, now: number): boolean {
+export function isRunning({ stage, lastSeen = 0 }: NodeStatus, now: number): boolean {
   if (stage === 'off' || stage === 'silent') return false;
   return stage === 'root' || stage === 'agent' || stage === 'up' || now - lastSeen < bootSilenceMs;
 }

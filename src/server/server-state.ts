@@ -1,4 +1,5 @@
 // Opens what the server knows and remembers: the live farm, its images, and the boots, actions and leases of machines.
+
 import { join } from 'node:path';
 import type { Clock } from '../base/clock.ts';
 import { neighbourMac } from '../base/network/neighbours.ts';
@@ -13,6 +14,7 @@ import type { JobsOptions } from '../farm/jobs/jobs.ts';
 import { BootActions } from '../farm/machines/action-store.ts';
 import { AddressFollower } from '../farm/machines/address-follower.ts';
 import { BootTracker } from '../farm/machines/boot-tracker.ts';
+import { DisruptedNodes } from '../farm/machines/disrupted-nodes.ts';
 import { Registrar } from '../farm/machines/register.ts';
 import { isReporting } from '../farm/machines/status.ts';
 import { bootPlan } from '../farm/planning.ts';
@@ -33,6 +35,7 @@ export class ServerState {
   readonly live: LiveFarm;
   readonly images: Images;
   readonly bootTracker: BootTracker;
+  readonly disrupted: DisruptedNodes;
   readonly actions: BootActions;
   readonly registrar: Registrar;
   readonly follower: AddressFollower;
@@ -51,6 +54,7 @@ export class ServerState {
     this.images = images;
     this.imageParts = new ImageParts(directory);
     this.bootTracker = new BootTracker(live, clock, log, { images, servesDhcp: only.includes('dhcp'), hasLiveTunnel });
+    this.disrupted = new DisruptedNodes(live, (node) => this.bootTracker.machineOf(node), clock, log);
     this.actions = new BootActions(live, log);
     this.registrar = new Registrar({ live, log, clock });
     this.follower = new AddressFollower({ live, sessions: this.bootTracker.sessions, neighbourMac, log, clock });

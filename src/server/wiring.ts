@@ -144,11 +144,13 @@ export class Wiring {
     const { damaged, misplaced } = this.imageWatch.faults;
     const waiting = new Set(this.context.downloadQueues.flatMap((queue) => queue.waitingClients()));
     const seen = withNextImages(bootTracker.status(), live.published.byName, images);
+    const problems = this.state.disrupted.problems();
     const status: FarmStatus = {
       ...withProgress(seen, waiting, this.options.clock.now()),
       trust: live.published.farm.trust,
       faults: [...live.faults, ...misplaced],
       damagedImages: damaged,
+      ...(problems.length > 0 && { problems }),
       ...(live.isRejected && { configRejected: true }),
     };
     return this.features.reduce((described, feature) => feature.describe?.(described) ?? described, status);

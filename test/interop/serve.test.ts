@@ -247,7 +247,11 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
   });
 
   it('adds the next machine that netboots, ignoring DHCP from operating systems', async () => {
-    await changeNodes(2, 'node', 'remove', 'late');
+    expect(() => farm(directory, 'node', 'remove', 'late')).toThrow(/late is running, and loses its root/);
+    await changeNodes(2, 'node', 'remove', 'late', '--force');
+    await expect
+      .poll(() => farm(directory, 'status'))
+      .toMatch(/late: farm.yaml was changed while the node was running/);
     expect(inside('n1', 'nfs-cat', url('/etc/hosts'))).not.toContain('late');
     const finder = spawn(command, ['-C', directory, 'add-node', '--discover', '1', '--tag', 'found'], {
       stdio: ['ignore', 'pipe', 'pipe'],

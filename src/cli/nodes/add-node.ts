@@ -1,4 +1,5 @@
 // farm add-node: adds machines to farm.yaml, by MAC address or as they are switched on.
+
 import { setTimeout } from 'node:timers/promises';
 import { Command } from 'commander';
 import { type Ipv4, mac, parseMac } from '../../base/addresses.ts';
@@ -7,7 +8,7 @@ import { identityFromMacs } from '../../farm/config/farm.ts';
 import { addNodes } from '../../farm/edit/add-nodes.ts';
 import type { NewNode } from '../../farm/edit/node-allocator.ts';
 import { operatingSystem } from '../../farm/machines/boot-tracker.ts';
-import { dryRunOption, printConfigDiff } from '../dry-run.ts';
+import { dryRunOption } from '../dry-run.ts';
 import { fetchStatus } from '../farm-status.ts';
 import {
   clientIdArgument,
@@ -18,6 +19,7 @@ import {
   uuidArgument,
 } from '../options.ts';
 import { printAdded } from './added-nodes.ts';
+import { printDryRun } from './edit-warnings.ts';
 
 interface AddNodeOptions {
   readonly name?: string;
@@ -63,7 +65,7 @@ export function addNodeCommand(): Command {
       if (options.discover !== undefined) return discover(farmDirectory(command), macs, options, options.discover);
       const directory = farmDirectory(command);
       const edited = await addNodes(directory, newNodes(macs, options), options.dryRun === true);
-      if (options.dryRun === true) printConfigDiff(edited);
+      if (options.dryRun === true) printDryRun(edited);
       else printAdded(directory, edited);
     });
 }

@@ -2,14 +2,15 @@
 import { identityText } from '../../farm/config/farm.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
 import type { AddedNodes } from '../../farm/edit/add-nodes.ts';
-import { warnOfOverlayErrors } from '../overlay-warnings.ts';
 import { table } from '../text.ts';
+import { warnOfEdit } from './edit-warnings.ts';
 
-/** Prints the new nodes. Warns about unusable overlay files and private trees left by former nodes of the same name. */
+/** Prints the new nodes. Warns about collisions, overlay files and private trees left by former nodes of the same name. */
 export function printAdded(directory: string, edited: AddedNodes): void {
-  const { added, inheriting } = edited;
+  const { added, inheriting, skipped } = edited;
   process.stdout.write(table(added.map((node) => [node.name, `id ${node.id}`, node.address, identityText(node)])));
-  warnOfOverlayErrors(directory, edited);
+  for (const note of skipped) process.stderr.write(`note: ${note}\n`);
+  warnOfEdit(directory, edited);
   if (inheriting.length === 0) return;
   const names = foldNames(inheriting);
   process.stderr.write(

@@ -18,11 +18,13 @@ import { csvLine } from '../../farm/import/csv-rows.ts';
 import { formatOf, type ImportFormat, importFormats, importNodes } from '../../farm/import/formats.ts';
 import { includesOf, noIncludes } from '../../farm/import/includes.ts';
 import { listText, printable } from '../../farm/import/list-text.ts';
-import { dryRunOption, printConfigDiff } from '../dry-run.ts';
+import { dryRunOption } from '../dry-run.ts';
 import { chosenOrAllNodes, type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
 import { farmDirectory } from '../options.ts';
 import { report } from '../report.ts';
 import { printAdded } from './added-nodes.ts';
+import { forceOption, runningNodesGuard } from './disruption-guard.ts';
+import { printDryRun } from './edit-warnings.ts';
 import { warnOfOldNames } from './old-names.ts';
 
 interface ImportOptions {
@@ -31,6 +33,7 @@ interface ImportOptions {
   readonly network?: string;
   readonly keepAddresses: boolean;
   readonly skip?: boolean;
+  readonly force?: boolean;
   readonly dryRun?: boolean;
 }
 
@@ -43,11 +46,12 @@ export function nodeImport(): Command {
     .option('--network <network>', 'network to allocate missing addresses from')
     .option('--no-keep-addresses', 'ignore the addresses in the file and allocate new ones')
     .option('--skip', 'skip nodes that cannot be added instead of failing')
+    .option(...forceOption)
     .option(...dryRunOption)
     .action(
       async (
         file: string,
-        { format, profile, network, keepAddresses, skip = false, dryRun = false }: ImportOptions,
+        { format, profile, network, keepAddresses, skip = false, force = false, dryRun = false }: ImportOptions,
         command: Command,
       ) => {
         const source = file === '-' ? 'standard input' : basename(file);
@@ -81,7 +85,7 @@ export function nodeImport(): Command {
           network: node.address === undefined || !keepAddresses ? network : undefined,
         }));
         const directory = farmDirectory(command);
-        const edited = await mergeNodes(directory, wanted, dryRun, (unfit) => {
+        const edited = await mergeNodes(directory, wanted, dryRun, runningNodesGuard({ force, dryRun }), (unfit) => {
           const all = [...refused, ...unfit];
           if (all.length > 0 && (!skip || unfit.length === nodes.length))
             throw refusalError(all, nodes.length - unfit.length);
@@ -89,7 +93,7 @@ export function nodeImport(): Command {
         printNotImported(sortRefusals([...refused, ...edited.refused]).flatMap(refusalLines));
         printNotImported(omissionLines(edited.omissions));
         for (const note of edited.notes) process.stderr.write(`${note}\n`);
-        if (dryRun) return printConfigDiff(edited);
+        if (dryRun) return printDryRun(edited);
         printKnown(edited.known);
         warnOfOldNames(directory, newNames(edited.known));
         printAdded(directory, edited);

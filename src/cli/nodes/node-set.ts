@@ -1,19 +1,22 @@
 // farm node set, rename and remove: edit nodes in farm.yaml.
+
 import { Command } from 'commander';
 import { FarmError } from '../../base/errors.ts';
 import { shimRisk } from '../../boot/loader-choice.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
 import { deleteNodes, nameNodes, setNodes } from '../../farm/edit/change-nodes.ts';
 import { type NodeChange, valueFromText } from '../../farm/edit/nodes-text.ts';
-import { dryRunOption, printConfigDiff } from '../dry-run.ts';
+import { dryRunOption } from '../dry-run.ts';
 import { chosenNodes, type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
 import { collectRepeated, farmDirectory } from '../options.ts';
-import { warnOfOverlayErrors } from '../overlay-warnings.ts';
 import { table } from '../text.ts';
+import { forceOption, runningNodesGuard } from './disruption-guard.ts';
+import { printDryRun, warnOfEdit } from './edit-warnings.ts';
 import { warnOfOldNames } from './old-names.ts';
 
 interface ChangeOptions extends ExcludeOption {
   readonly dryRun?: boolean;
+  readonly force?: boolean;
 }
 
 interface SetOptions extends ChangeOptions {
@@ -29,31 +32,39 @@ export function nodeSet(): Command {
   )
     .option('--tag <tag>', 'add a tag (repeatable)', collectRepeated, [])
     .option('--untag <tag>', 'remove a tag (repeatable)', collectRepeated, [])
+    .option(...forceOption)
     .option(...dryRunOption)
-    .action(async (args: string[], { tag, untag, dryRun, ...exclude }: SetOptions, command: Command) => {
-      const isAssignment = (arg: string): boolean => /^[a-z_]+(?:\.[\w/-]+)*=/.test(arg);
-      const sets = args.filter((arg) => !isAssignment(arg));
-      const values = parseAssignments(args.filter(isAssignment));
-      if (sets.length === 0)
-        throw new FarmError(
-          'usage',
-          'no nodes specified',
-          'write them before the values: farm node set n[1-4] profile=gpu',
-        );
-      if (Object.keys(values).length + tag.length + untag.length === 0) {
-        throw new FarmError(
-          'usage',
-          'no settings specified',
-          'write key=value as in farm.yaml, e.g. profile=gpu, or --tag TAG',
-        );
-      }
-      const directory = farmDirectory(command);
-      const edited = await setNodes(directory, chosenNodes(exclude, sets), { values, tag, untag }, dryRun === true);
-      if (dryRun === true) printConfigDiff(edited);
-      else if (edited.before === edited.after) console.log('nothing to change');
-      else warnOfOverlayErrors(directory, edited);
-      if (values['loader'] === 'shim') process.stderr.write(`note: under Secure Boot, ${shimRisk}\n`);
-    });
+    .action(
+      async (
+        args: string[],
+        { tag, untag, dryRun = false, force = false, ...exclude }: SetOptions,
+        command: Command,
+      ) => {
+        const isAssignment = (arg: string): boolean => /^[a-z_]+(?:\.[\w/-]+)*=/.test(arg);
+        const sets = args.filter((arg) => !isAssignment(arg));
+        const values = parseAssignments(args.filter(isAssignment));
+        if (sets.length === 0)
+          throw new FarmError(
+            'usage',
+            'no nodes specified',
+            'write them before the values: farm node set n[1-4] profile=gpu',
+          );
+        if (Object.keys(values).length + tag.length + untag.length === 0) {
+          throw new FarmError(
+            'usage',
+            'no settings specified',
+            'write key=value as in farm.yaml, e.g. profile=gpu, or --tag TAG',
+          );
+        }
+        const directory = farmDirectory(command);
+        const guard = runningNodesGuard({ force, dryRun });
+        const edited = await setNodes(directory, chosenNodes(exclude, sets), { values, tag, untag }, dryRun, guard);
+        if (dryRun) printDryRun(edited);
+        else if (edited.before === edited.after) console.log('nothing to change');
+        else warnOfEdit(directory, edited);
+        if (values['loader'] === 'shim') process.stderr.write(`note: under Secure Boot, ${shimRisk}\n`);
+      },
+    );
 }
 
 function parseAssignments(args: readonly string[]): NodeChange {
@@ -75,13 +86,13 @@ export function nodeRename(): Command {
   )
     .argument('<names>', 'new name, or one per node: rack1n[1-20]')
     .option(...dryRunOption)
-    .action(async (set: string, to: string, { dryRun, ...exclude }: ChangeOptions, command: Command) => {
+    .action(async (set: string, to: string, { dryRun = false, ...exclude }: ChangeOptions, command: Command) => {
       const directory = farmDirectory(command);
-      const edited = await nameNodes(directory, chosenNodes(exclude, [set]), to, dryRun === true);
-      if (dryRun === true) return printConfigDiff(edited);
+      const edited = await nameNodes(directory, chosenNodes(exclude, [set]), to, dryRun, runningNodesGuard({ dryRun }));
+      if (dryRun) return printDryRun(edited);
       process.stdout.write(table([...edited.names].map(([from, now]) => [from, '->', now])));
       warnOfOldNames(directory, edited.names);
-      warnOfOverlayErrors(directory, edited);
+      warnOfEdit(directory, edited);
     });
 }
 
@@ -91,12 +102,18 @@ export function nodeRemove(): Command {
       .description('remove nodes from farm.yaml, keeping their private trees')
       .argument('<nodes...>', nodesArgument),
   )
+    .option(...forceOption)
     .option(...dryRunOption)
-    .action(async (sets: string[], { dryRun, ...exclude }: ChangeOptions, command: Command) => {
+    .action(async (sets: string[], { dryRun = false, force = false, ...exclude }: ChangeOptions, command: Command) => {
       const directory = farmDirectory(command);
-      const edited = await deleteNodes(directory, chosenNodes(exclude, sets), dryRun === true);
-      if (dryRun === true) return printConfigDiff(edited);
+      const edited = await deleteNodes(
+        directory,
+        chosenNodes(exclude, sets),
+        dryRun,
+        runningNodesGuard({ force, dryRun }),
+      );
+      if (dryRun) return printDryRun(edited);
       console.log(`removed ${foldNames(edited.removed.map(({ name }) => name))}`);
-      warnOfOverlayErrors(directory, edited);
+      warnOfEdit(directory, edited);
     });
 }

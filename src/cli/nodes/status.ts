@@ -5,7 +5,7 @@ import { flagNames } from '../../cluster/entry.ts';
 import { loadParts } from '../../farm/config/features.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
 import type { FarmStatus } from '../../farm/machines/status.ts';
-import type { NodeStatus } from '../../farm/machines/status-response.ts';
+import { disruptionCheck, type NodeStatus } from '../../farm/machines/status-response.ts';
 import type { Feature } from '../../feature.ts';
 import { fetchStatus } from '../farm-status.ts';
 import { farmDirectory } from '../options.ts';
@@ -36,6 +36,8 @@ function statusText(status: FarmStatus, now: number, paragraphs: readonly ((stat
   if (!status.serving) lines.push('farm serve is not running; this is what it saw last.\n\n');
   if (status.configRejected === true)
     lines.push('farm serve has rejected farm.yaml and uses the last good version. To see why, run: farm doctor\n\n');
+  for (const { check, reason, hint } of status.problems ?? [])
+    if (check === disruptionCheck) lines.push(`${reason}\n  ${hint}\n\n`);
   const [damaged, ...more] = status.damaged ?? [];
   if (damaged !== undefined)
     lines.push(

@@ -18,7 +18,7 @@ import { cpuFindings } from '../../farm/explain/doctor-cpus.ts';
 import { deviceFindings } from '../../farm/explain/doctor-devices.ts';
 import { diskFindings, mayBeStalling, stallSeconds } from '../../farm/explain/doctor-disks.ts';
 import { gatherFacts } from '../../farm/explain/doctor-facts.ts';
-import { nodeFindings } from '../../farm/explain/doctor-nodes.ts';
+import { disruptionFindings, nodeFindings } from '../../farm/explain/doctor-nodes.ts';
 import { ineffectiveImageFindings, ineffectiveOverlayFindings } from '../../farm/explain/doctor-overlays.ts';
 import { localBootFindings, shimFindings } from '../../farm/explain/doctor-own-system.ts';
 import {
@@ -90,6 +90,7 @@ export function doctorCommand(features: readonly Feature[]): Command {
         ...shimFindings(farm),
         ...localBootFindings(farm),
         ...ofNodes,
+        ...disruptionFindings(status),
         ...cpuFindings(status.cpuKinds ?? []),
         ...ofDisks,
         ...homes,

@@ -36,6 +36,14 @@ export interface Port {
   readonly isForNodes?: boolean;
 }
 
+/** Another machine that the farm relies on. */
+export interface NamedAddress {
+  /** Its IPv4 address; a name is ignored. */
+  readonly host: string;
+  /** Completes "the address of", as in `the printer`. */
+  readonly role: string;
+}
+
 /** A key that `farm init` writes as a comment, and switches on for an option of the same name or after a question. */
 export interface InitSwitch {
   readonly key: string;
@@ -81,6 +89,8 @@ export interface FeatureSettings<
   startupValues?(farm: Farm): Readonly<Record<string, unknown>>;
   /** Returns the server's ports that the firewall must open to a network. */
   ports?(farm: Farm, network: Network): readonly Port[];
+  /** Returns the machines whose addresses farm must give to no node. */
+  namedAddresses?(farm: Farm): readonly NamedAddress[];
   /** Returns the recipe with what the feature needs in the nodes' images. */
   completeRecipe?(recipe: Recipe, farm: Farm): Recipe;
   describeUser?(user: UserAccount): UserDescription;

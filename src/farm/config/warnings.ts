@@ -1,15 +1,13 @@
 // Warns about valid farm.yaml values with surprising effects.
+
 import { FarmError } from '../../base/errors.ts';
 import { type BootPlan, isIpxeSyntax, kernelCommandLine } from '../../boot/plan.ts';
+import { addressWarnings } from './addresses/collisions.ts';
+import type { ConfigWarning } from './config-warning.ts';
 import type { Farm, Node } from './farm.ts';
 
 /** The selector for all nodes. */
 export const everyNode = 'all';
-
-export interface ConfigWarning {
-  readonly says: string;
-  readonly remedy: string;
-}
 
 /** Returns why a new node cannot use this name, or undefined. Farms created by older versions may already use it. */
 export function ambiguousName(name: string): string | undefined {
@@ -18,8 +16,14 @@ export function ambiguousName(name: string): string | undefined {
     : undefined;
 }
 
-export function configWarnings(farm: Pick<Farm, 'nodes' | 'httpPort'>): readonly ConfigWarning[] {
-  return [...nameWarnings(farm), ...commandLineWarnings(farm), ...ipxeWarnings(farm), ...ignoredArgumentWarnings(farm)];
+export function configWarnings(farm: Farm): readonly ConfigWarning[] {
+  return [
+    ...nameWarnings(farm),
+    ...commandLineWarnings(farm),
+    ...ipxeWarnings(farm),
+    ...ignoredArgumentWarnings(farm),
+    ...addressWarnings(farm),
+  ];
 }
 
 /** Arguments for other initramfs images, each with farm's way. */

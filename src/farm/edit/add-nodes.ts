@@ -23,6 +23,7 @@ export interface AddedNodes extends EditedConfig {
   readonly added: readonly Node[];
   /** Explicitly given names that inherit a removed node's files; it may be the same machine. */
   readonly inheriting: readonly string[];
+  readonly skipped: Planned['skipped'];
 }
 
 /** Adds all `machines` or none. Throws `node.*`, `config.*`. */
@@ -42,6 +43,8 @@ export async function addNodes(directory: string, machines: readonly NewNode[], 
 export interface Planned {
   readonly machine: NewNode;
   readonly entry: NodeEntry;
+  /** Notes on the ids and addresses that it would have had, but for another machine. */
+  readonly skipped: readonly string[];
 }
 
 export function insertPlanned(text: string, planned: readonly Planned[]): string {
@@ -58,6 +61,7 @@ export function addedNodes(directory: string, edited: EditedConfig, planned: rea
   return {
     ...edited,
     added,
+    skipped: planned.flatMap(({ skipped }) => skipped),
     inheriting: added.map(({ name }) => name).filter((name) => hasPrivateTree(directory, name)),
   };
 }
@@ -80,9 +84,10 @@ export function planNodes(
   });
   const planned = accepted.flatMap((machine): readonly Planned[] => {
     try {
+      taken.skipped.clear();
       const entry = entryOf(machine, taken);
       taken.add(entry);
-      return [{ machine, entry }];
+      return [{ machine, entry, skipped: [...taken.skipped] }];
     } catch (error) {
       if (!(error instanceof FarmError)) throw error;
       refuse(machine, [error]);
@@ -94,7 +99,7 @@ export function planNodes(
 
 function entryOf(machine: NewNode, taken: NodeAllocator): NodeEntry {
   const { clientId, uuid, relayPort, profile, tags } = machine;
-  const id = machine.id ?? taken.nextFreeId();
+  const id = machine.id ?? taken.nextFreeId(profile);
   return {
     name: machine.name ?? taken.nextFreeName(id),
     id,

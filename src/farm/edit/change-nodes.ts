@@ -9,7 +9,7 @@ import { expandNames, foldNames } from '../config/host-range.ts';
 import { ambiguousName } from '../config/warnings.ts';
 import { lockHolder } from './config-lock.ts';
 import { isServed } from './control-client.ts';
-import { type EditedConfig, editConfig } from './edit-config.ts';
+import { type Approve, type EditedConfig, editApprovedConfig } from './edit-config.ts';
 import { changeNodes, type NodeChange, removeNodes, renameNodes } from './nodes-text.ts';
 
 /** A node update: new values by key (undefined removes the key), and tags to add or remove. */
@@ -19,14 +19,15 @@ export interface WantedChange {
   readonly untag: readonly string[];
 }
 
-/** Updates the nodes that `chosen` selects under the lock. Throws `node.value` if the result is invalid. */
+/** Updates the nodes that `chosen` selects. Throws `node.value` if the result is invalid. */
 export function setNodes(
   directory: string,
   chosen: (farm: Farm) => readonly Node[],
   change: WantedChange,
   dryRun: boolean,
+  approve: Approve,
 ): Promise<EditedConfig> {
-  return edit(directory, dryRun, (text, farm) =>
+  return edit(directory, dryRun, approve, (text, farm) =>
     changeNodes(
       text,
       new Map(
@@ -51,9 +52,10 @@ export async function deleteNodes(
   directory: string,
   chosen: (farm: Farm) => readonly Node[],
   dryRun: boolean,
+  approve: Approve,
 ): Promise<EditedConfig & { readonly removed: readonly Node[] }> {
   let removed: readonly Node[] = [];
-  const edited = await edit(directory, dryRun, (text, farm) => {
+  const edited = await edit(directory, dryRun, approve, (text, farm) => {
     removed = chosen(farm);
     return removeNodes(
       text,
@@ -72,10 +74,11 @@ export async function nameNodes(
   chosen: (farm: Farm) => readonly Node[],
   to: string,
   dryRun: boolean,
+  approve: Approve,
 ): Promise<EditedConfig & { readonly names: ReadonlyMap<string, string> }> {
   const served = await isServed(directory);
   let names: ReadonlyMap<string, string> = new Map();
-  const edited = await edit(directory, dryRun, (text, farm) => {
+  const edited = await edit(directory, dryRun, approve, (text, farm) => {
     const nodes = chosen(farm);
     const wanted = expandNames(to);
     if (wanted.length !== nodes.length) {
@@ -154,10 +157,11 @@ export function moveNodeData(directory: string, names: ReadonlyMap<string, strin
 async function edit(
   directory: string,
   dryRun: boolean,
+  approve: Approve,
   change: (text: string, farm: Farm) => string,
 ): Promise<EditedConfig> {
   try {
-    return await editConfig(directory, (text) => change(text, parseFarm(text, directory)), dryRun);
+    return await editApprovedConfig(directory, (text) => change(text, parseFarm(text, directory)), dryRun, approve);
   } catch (error) {
     if (!(error instanceof InvalidConfigError)) throw error;
     // Strip positions: they refer to text that was never written.

@@ -35,6 +35,21 @@ export async function editConfig(
   return dryRun ? change() : underLock(join(directory, `${configFile}.lock`), change);
 }
 
+/** Sees an edit before it is written, and throws to refuse it. */
+export type Approve = (planned: EditedConfig) => Promise<void>;
+
+/** Like `editConfig`, but waits for `approve` first. That may be slow, so it runs outside the lock. */
+export async function editApprovedConfig(
+  directory: string,
+  edit: (text: string) => string,
+  dryRun: boolean,
+  approve: Approve,
+): Promise<EditedConfig> {
+  const planned = await editConfig(directory, edit, true);
+  await approve(planned);
+  return dryRun ? planned : editConfig(directory, (text) => (text === planned.before ? planned.after : edit(text)));
+}
+
 /** Like `editConfig`, for a caller who holds the lock. */
 export function editLockedConfig(
   directory: string,

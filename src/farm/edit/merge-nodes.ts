@@ -5,7 +5,7 @@ import type { Farm } from '../config/farm.ts';
 import { type AddedNodes, addedNodes, insertPlanned, type Planned, planNodes } from './add-nodes.ts';
 import { assertDataMovable, moveNodeData } from './change-nodes.ts';
 import { isServed } from './control-client.ts';
-import { editConfig } from './edit-config.ts';
+import { type Approve, editApprovedConfig } from './edit-config.ts';
 import { type Difference, knownMachines, updatedNode } from './known-machines.ts';
 import type { NewNode } from './node-allocator.ts';
 import { changeNodes, nodesAsWritten, renameNodes } from './nodes-text.ts';
@@ -30,6 +30,7 @@ export async function mergeNodes(
   directory: string,
   machines: readonly NewNode[],
   dryRun: boolean,
+  approve: Approve,
   onRefused: (refused: readonly Refusal[]) => void,
 ): Promise<AddedNodes & Omit<Merge, 'planned'> & Pick<TakenOffers, 'omissions' | 'notes'>> {
   const served = await isServed(directory);
@@ -45,7 +46,7 @@ export async function mergeNodes(
     taken = takeOffers(insertPlanned(changedText(text, merge.known), merge.planned), directory, byName);
     return taken.text;
   };
-  const edited = await editConfig(directory, edit, dryRun);
+  const edited = await editApprovedConfig(directory, edit, dryRun, approve);
   if (!dryRun) moveNodeData(directory, newNames(merge.known));
   const { changes, omissions, notes } = taken;
   const known = merge.known.map((node) => {

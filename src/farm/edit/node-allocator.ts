@@ -1,8 +1,11 @@
 // Tracks used names, ids, addresses and identifiers, and allocates free ones.
+
 import { existsSync } from 'node:fs';
 import { type Ipv4, ipv4FromNumber, ipv4Number, looksReserved } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
+import { type Neighbour, namedAddresses } from '../config/addresses/named-addresses.ts';
 import { identitiesOf, nodeAddressProblem } from '../config/consistency.ts';
+import { addressInRange } from '../config/devices/interfaces.ts';
 import { privateDirectory } from '../config/directory.ts';
 import type { NodeIdentity } from '../config/farm.ts';
 import { type Farm, identityText, type Network } from '../config/farm.ts';
@@ -34,9 +37,13 @@ export function hasPrivateTree(directory: string, name: string): boolean {
 }
 
 export class NodeAllocator {
+  /** Notes on the ids and addresses that were left to other machines. */
+  readonly skipped = new Set<string>();
   private readonly farm: Farm;
   private readonly findNetwork: (address: Ipv4) => Network | undefined;
   private readonly holders = new Map<string, NewNode>();
+  /** The addresses of file servers and other machines, which are never allocated. */
+  private readonly named: ReadonlyMap<Ipv4, Neighbour>;
   /** Searches resume at the last allocation; nothing below it is free. */
   private lastId = 0;
   private lastNumber = 0;
@@ -44,6 +51,7 @@ export class NodeAllocator {
 
   constructor(farm: Farm) {
     this.farm = farm;
+    this.named = namedAddresses(farm);
     this.findNetwork = networkFinder(farm.networks);
     for (const node of farm.nodes) this.add({ ...node, profile: undefined, network: undefined });
   }
@@ -89,9 +97,16 @@ export class NodeAllocator {
     );
   }
 
-  nextFreeId(): number {
+  /** Skips an id whose place in the range of one of the profile's interfaces is another machine's address. */
+  nextFreeId(profileName = 'default'): number {
+    const interfaces = this.farm.profiles.find(({ name }) => name === profileName)?.interfaces ?? [];
+    const addressesOf = (id: number): readonly Ipv4[] =>
+      interfaces.flatMap(({ range }) => addressInRange(range, id)?.address ?? []);
     do this.lastId++;
-    while (this.holders.has(`id ${this.lastId}`));
+    while (
+      this.holders.has(`id ${this.lastId}`) ||
+      this.skips(addressesOf(this.lastId), `id ${this.lastId}`, `id ${this.lastId + 1}`)
+    );
     if (this.lastId > idMax)
       throw new FarmError('node.full', `all ${idMax} node ids are taken`, 'remove a node that no longer exists');
     return this.lastId;
@@ -136,9 +151,18 @@ export class NodeAllocator {
       this.lastAddress.set(network, number);
       if (looksReserved(network.subnet, number)) continue;
       const address = ipv4FromNumber(number);
-      if (!this.holders.has(`ip ${address}`) && nodeAddressProblem(network, address) === undefined) return address;
+      if (this.holders.has(`ip ${address}`) || nodeAddressProblem(network, address) !== undefined) continue;
+      if (!this.skips([address], 'an address', `ip ${ipv4FromNumber(number + 1)}`)) return address;
     }
     return undefined;
+  }
+
+  /** Returns true if another machine has one of `addresses`. A gap before the claim `next` was explained when it arose. */
+  private skips(addresses: readonly Ipv4[], what: string, next: string): boolean {
+    const address = addresses.find((each) => this.named.has(each));
+    if (address !== undefined && !this.holders.has(next))
+      this.skipped.add(`${what} is skipped, because ${address} belongs to ${this.named.get(address)?.role}`);
+    return address !== undefined;
   }
 }
 

@@ -1,4 +1,5 @@
 // Checks for `farm doctor` that images and templates can provide the nodes' `interfaces`, `mounts` and `disks`.
+
 import { existsSync, lstatSync } from 'node:fs';
 import { join } from 'node:path';
 import { isWithin } from '../../base/files/paths.ts';
@@ -6,6 +7,7 @@ import { bootBond } from '../config/devices/interfaces.ts';
 import type { Farm, Profile } from '../config/farm.ts';
 import { type FarmOverlay, isOwnFile } from '../published/farm-overlay.ts';
 import { currentRoot } from '../published/file-owners.ts';
+import { unresolvedMounts } from '../published/unresolved-mounts.ts';
 import type { Finding } from './finding.ts';
 import { imagesLacking } from './images-lacking.ts';
 
@@ -34,6 +36,7 @@ export function deviceFindings(farm: Farm, overlay: FarmOverlay): readonly Findi
       ...quotaWarnings(farm, profile),
     ]),
     ...replacedTemplates(farm, profiles, overlay),
+    ...unresolvedMounts(farm, () => overlay.files).map((warning) => ({ check: 'mounts', ...warning })),
   ];
   return [...new Map(warnings.map((each) => [each.says, { ...each, state: 'warn' as const }])).values()];
 }

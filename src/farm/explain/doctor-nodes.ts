@@ -2,7 +2,8 @@
 
 import { slowLinkWarning } from '../../cluster/messages/server/report.ts';
 import { foldNames } from '../config/host-range.ts';
-import type { NodeStatus } from '../machines/status-response.ts';
+import type { FarmStatus } from '../machines/status.ts';
+import { disruptionCheck, type NodeStatus } from '../machines/status-response.ts';
 import type { Finding } from './finding.ts';
 
 export interface NodeFinding extends Finding {
@@ -30,6 +31,13 @@ export function nodeFindings(nodes: readonly NodeStatus[], now: number): readonl
     state: 'warn',
     says: `${foldNames(group.nodes)}: ${group.says}`,
   }));
+}
+
+/** Returns the running nodes that a change of farm.yaml has disrupted. */
+export function disruptionFindings({ problems = [] }: FarmStatus): readonly Finding[] {
+  return problems
+    .filter(({ check }) => check === disruptionCheck)
+    .map(({ check, reason, hint }) => ({ check, state: 'warn', says: reason, remedy: hint }));
 }
 
 function problemOf(

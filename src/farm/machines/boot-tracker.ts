@@ -305,7 +305,7 @@ export class BootTracker {
     return this.lastNics.inUse(node);
   }
 
-  private machineOf(node: Node): SeenMachine | undefined {
+  machineOf(node: Node): SeenMachine | undefined {
     const mac = this.lastNics.of(node);
     return mac === undefined ? undefined : this.bootStateStore.get(mac);
   }

@@ -40,6 +40,9 @@ export type MemberReport = ReturnType<typeof readMemberReport>;
 const readProblem = objectSchema({ reason: text, hint: optional(text) });
 export type Problem = ReturnType<typeof readProblem>;
 
+/** The `check` of the problems of running nodes that a change of farm.yaml has disrupted. */
+export const disruptionCheck = 'running nodes';
+
 function timesByStage(parent: Fields, name: string): SeenMachine['reached'] {
   const from = fields(parent.get(name), name);
   return Object.fromEntries([...from.keys()].map((stage) => [stage, nonNegative(from, stage)]));

@@ -18,7 +18,7 @@ export interface FarmStatus extends ReturnType<typeof readStatus> {
   readonly configRejected?: boolean;
   /** Images that nodes cannot boot; absent if no server runs. */
   readonly damagedImages?: readonly DamagedImage[];
-  /** The problems that the features of a running server have found. */
+  /** The problems that a running server and its features have found. */
   readonly problems?: readonly (Problem & { readonly check: string })[];
   /** Messages about skipped lines of `state/observed`; only when no server runs. */
   readonly damaged?: readonly string[];

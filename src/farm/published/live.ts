@@ -17,6 +17,7 @@ import { CoalescingRunner } from './coalescing-runner.ts';
 import { type FarmOverlay, type OverlayProblem, ownerProblems } from './farm-overlay.ts';
 import { type PackedList, packList } from './packed-list.ts';
 import { type FarmReading, type FarmReadRequest, readFarm } from './reading.ts';
+import { unresolvedMounts } from './unresolved-mounts.ts';
 
 /** A consistent snapshot of the farm and everything derived from it. */
 export interface Published extends Registry {
@@ -136,7 +137,7 @@ export class LiveFarm {
     const { programFiles, log } = this.options;
     for (const warning of accountWarnings) log('warn', 'users.doubtful', { warning });
     for (const warning of reading.historyWarnings) log('warn', 'users.history', { warning });
-    for (const { says, remedy } of configWarnings(farm))
+    for (const { says, remedy } of [...configWarnings(farm), ...unresolvedMounts(farm, () => files)])
       log('warn', 'config.doubtful', { warning: says, hint: remedy });
     for (const warning of warnings) log('warn', 'overlay.warning', { warning });
     for (const { line, message } of map.warnings) log('warn', 'map.doubtful', { file: map.file, line, message });

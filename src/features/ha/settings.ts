@@ -85,6 +85,11 @@ export const settings = defineSettings({
       ? {}
       : { ha: withAllNics(ha, networks as FarmConfig['networks']), nfs: { ...nfs, syncsCalls: true } },
   check: ({ ha }, { networks, nodes }) => (ha === undefined ? [] : haErrors(ha, networks, nodes)),
+  namedAddresses: ({ ha }) =>
+    (ha?.servers ?? []).flatMap(({ name, link, fence }) => [
+      { host: link, role: `the link of server ${name}` },
+      { host: fence?.options['ip'] ?? fence?.options['ipaddr'] ?? '', role: `the fence device of server ${name}` },
+    ]),
 });
 
 /** Returns the NIC that the server `host` has in a network, if it differs from the network's `interface`. */

@@ -62,6 +62,8 @@ export const settings = defineSettings({
     return { printer, veyon, classes, users: farm.users.map((user) => withSchool(user, users[user.name], byKey)) };
   },
   check: (_, farm) => [...veyonErrors(farm.veyon, farm.profiles), ...classErrors(farm)],
+  namedAddresses: ({ printer }) =>
+    printer === undefined ? [] : [{ host: printer.split(/[/:]+/)[1] ?? '', role: 'the printer' }],
   templateValues: (farm) => ({
     ...(farm.printer !== undefined && { printer: farm.printer }),
     ...(farm.veyon && { veyon: veyonValues(farm) }),

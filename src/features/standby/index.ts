@@ -3,6 +3,7 @@
 import type { Feature } from '../../feature.ts';
 
 export const standby: Feature = {
+  settings: async () => (await import('./settings.ts')).settings,
   commands: {
     standby: {
       group: 'SERVER',

@@ -11,14 +11,18 @@ export function bootBond({ interfaces }: Profile): string | undefined {
   return interfaces.find(({ name }) => name === bootInterface)?.bond;
 }
 
-/** The node with id N gets the Nth address of a range. Returns undefined without a fixed address, or beyond the range. */
+/** Returns undefined without a fixed address, or beyond the range. */
 export function interfaceAddress({ name, address, range }: InterfaceSetting, node: Node): Cidr | undefined {
   if (name === bootInterface) return { address: node.address, prefix: node.network.subnet.prefix };
-  if (address !== undefined) return parseCidr(address);
+  return address === undefined ? addressInRange(range, node.id) : parseCidr(address);
+}
+
+/** The node with id N gets the Nth address of a range. */
+export function addressInRange(range: string | undefined, id: number): Cidr | undefined {
   const [first = '', last = ''] = range?.split('-') ?? [];
   const end = parseCidr(last);
   if (end === undefined) return undefined;
-  const own = ipv4Number(ipv4(first)) + node.id - 1;
+  const own = ipv4Number(ipv4(first)) + id - 1;
   return own > ipv4Number(end.address) ? undefined : { address: ipv4FromNumber(own), prefix: end.prefix };
 }
 
