@@ -6,6 +6,7 @@ import type { Fields, Level } from '../base/log.ts';
 import type { Logins } from '../farm/config/node-trust.ts';
 import type { Published } from '../farm/published/live.ts';
 import type { PackedList } from '../farm/published/packed-list.ts';
+import type { TreeOutcome, TreeRequest } from '../farm/roots/end-conflicts.ts';
 import type { NfsEvent } from '../protocols/nfs/exports.ts';
 import type { Mapping } from '../protocols/rpc/portmap/mappings.ts';
 
@@ -27,6 +28,7 @@ export interface PackedServed {
 export type NfsWorkerRequest =
   /** Removes all files that this node has written. */
   | { readonly kind: 'wipe'; readonly node: string }
+  | { readonly kind: 'change'; readonly request: TreeRequest }
   /** Freezes all private trees for a backup. This process writes the journals of `nodes`. */
   | { readonly kind: 'hold'; readonly nodes: readonly string[] }
   /** Replaces the logins that the trust policy checks callers against. */
@@ -41,6 +43,8 @@ export interface LockServerInfo {
   readonly sockets: readonly string[];
   readonly mappings: readonly Mapping[];
 }
+
+export type NfsWorkerAnswer = LockServerInfo | TreeOutcome | undefined;
 
 export type ToProcess =
   | {
@@ -71,7 +75,7 @@ export type FromProcess =
   | {
       readonly kind: 'answer';
       readonly number: number;
-      readonly answer: LockServerInfo | undefined;
+      readonly answer: NfsWorkerAnswer;
       readonly error: string | undefined;
     }
   | { readonly kind: 'log'; readonly level: Level; readonly event: string; readonly fields: Fields }

@@ -28,7 +28,14 @@ import { Relay, startRelay } from '../protocols/rpc/process-relay.ts';
 import type { CallForwarder } from '../protocols/rpc/program.ts';
 import { ReplyCache } from '../protocols/rpc/reply-cache.ts';
 import { openAcceptor, type RpcAcceptor, rpcErrorLogger } from '../protocols/rpc/server.ts';
-import type { FromProcess, LockServerInfo, NfsWorkerRequest, PackedServed, Served, ToProcess } from './nfs-messages.ts';
+import type {
+  FromProcess,
+  NfsWorkerAnswer,
+  NfsWorkerRequest,
+  PackedServed,
+  Served,
+  ToProcess,
+} from './nfs-messages.ts';
 import { connectionLimits, openTransferBuffers } from './nfs-resources.ts';
 
 function sendToParent(message: FromProcess): void {
@@ -133,7 +140,8 @@ async function start({
 async function handleRequest(
   question: NfsWorkerRequest,
   { views, locks, lockServers }: Running,
-): Promise<LockServerInfo | undefined> {
+): Promise<NfsWorkerAnswer> {
+  if (question.kind === 'change') return views.changeTree(question.request);
   if (question.kind === 'wipe') {
     await views.wipe(question.node);
     return undefined;

@@ -16,6 +16,7 @@ import type { Logins } from '../farm/config/node-trust.ts';
 import type { DiskActivity } from '../farm/disks/activity.ts';
 import type { LiveFarm } from '../farm/published/live.ts';
 import { holdJournals } from '../farm/roots/backup-hold.ts';
+import type { TreeOutcome, TreeRequest } from '../farm/roots/end-conflicts.ts';
 import { finishWiping, privateTrees } from '../farm/roots/private-directories.ts';
 import { homesPath } from '../farm/users/homes.ts';
 import { nfsPort, nfsVersions } from '../protocols/nfs/server.ts';
@@ -133,6 +134,13 @@ export class NfsProcesses {
   /** Removes all files that a node has written. Throws `nfs.process`. */
   async wipe(node: string): Promise<void> {
     await this.treeOwner(node).ask({ kind: 'wipe', node });
+  }
+
+  /** Throws `nfs.process`. */
+  async changeTree(request: TreeRequest): Promise<TreeOutcome> {
+    const answer = await this.treeOwner(request.node).ask({ kind: 'change', request });
+    if (answer === undefined || !('paths' in answer)) throw new Error('the NFS process gave no outcome');
+    return answer;
   }
 
   async setLogins(logins: Logins): Promise<void> {

@@ -12,7 +12,15 @@ import type { LiveFarm, Published } from '../farm/published/live.ts';
 import type { NfsEvent } from '../protocols/nfs/exports.ts';
 import { Relay } from '../protocols/rpc/process-relay.ts';
 import { ProcessDisks } from './disk-reports.ts';
-import type { FromProcess, LockServerInfo, NfsWorkerRequest, PackedServed, Served, ToProcess } from './nfs-messages.ts';
+import type {
+  FromProcess,
+  LockServerInfo,
+  NfsWorkerAnswer,
+  NfsWorkerRequest,
+  PackedServed,
+  Served,
+  ToProcess,
+} from './nfs-messages.ts';
 import { nfsProcessOptions } from './nfs-resources.ts';
 
 /** Keeps a crash loop from saturating a core. */
@@ -143,7 +151,7 @@ export class NfsWorker {
   }
 
   /** Sends a request and awaits the reply. Throws `nfs.process` on failure. */
-  async ask(question: NfsWorkerRequest): Promise<LockServerInfo | undefined> {
+  async ask(question: NfsWorkerRequest): Promise<NfsWorkerAnswer> {
     const number = this.callbacks++;
     const { answer, error } = await new Promise<WorkerReply>((resolve) => {
       this.pendingRequests.set(number, resolve);
@@ -159,7 +167,7 @@ export class NfsWorker {
   /** Serves locks on `address`, now and after every restart. */
   async serveLocks(address: Ipv4): Promise<LockServerInfo> {
     const answer = await this.ask({ kind: 'locks', address });
-    if (answer === undefined) throw new Error('no lock server was started');
+    if (answer === undefined || !('sockets' in answer)) throw new Error('no lock server was started');
     this.lockAddresses.push(address);
     return answer;
   }

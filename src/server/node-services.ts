@@ -2,11 +2,14 @@
 // they can stop and start again while the server runs.
 
 import type { Ipv4 } from '../base/addresses.ts';
+import { SerialQueue } from '../base/serial-queue.ts';
 import type { Service } from '../base/service.ts';
 import type { Logins } from '../farm/config/node-trust.ts';
 import { firstSharedOwner } from '../farm/config/shared.ts';
 import { trustOf } from '../farm/config/trust.ts';
 import { type DiskActivity, noDiskActivity } from '../farm/disks/activity.ts';
+import { Images } from '../farm/images/images.ts';
+import { changeClosedTree, type TreeOutcome, type TreeRequest, withRefusal } from '../farm/roots/end-conflicts.ts';
 import { removePrivate } from '../farm/roots/private-directories.ts';
 import type { NfsEvent } from '../protocols/nfs/exports.ts';
 import type { Charge } from './nfs-messages.ts';
@@ -24,6 +27,8 @@ export interface NodeServicesOptions extends Pick<NfsProcessesOptions, 'live' | 
 export class NodeServices {
   private readonly options: NodeServicesOptions;
   private readonly started: Service[] = [];
+  /** Changes of private trees without NFS, for which its start waits: a journal allows one writer. */
+  private readonly closedTrees = new SerialQueue();
   private nfs: Promise<NfsProcesses> | undefined;
 
   constructor(options: NodeServicesOptions) {
@@ -72,6 +77,15 @@ export class NodeServices {
     else await (await this.nfs).wipe(node);
   }
 
+  /** Carries out `farm private revert` or `keep`. If NFS is not running, this process opens the tree. */
+  async changeTree(request: TreeRequest): Promise<TreeOutcome> {
+    if (this.nfs !== undefined) return (await this.nfs).changeTree(request);
+    const { live, clock } = this.options;
+    const { farm, overlay } = live.published;
+    const context = { farm, images: new Images(live.directory, overlay), clock };
+    return this.closedTrees.run(() => withRefusal(() => changeClosedTree(context, request)));
+  }
+
   /** Freezes all private trees while they are copied. Throws `nfs.process`. */
   hold(): Promise<void> {
     return holdTrees(this.options.live.directory, this.nfs);
@@ -101,7 +115,9 @@ export class NodeServices {
       if (event.kind !== 'mounted' || event.owner < firstSharedOwner) onRootEvent(event);
     };
     const count = nfsProcessCount(live.published.farm);
-    this.nfs ??= NfsProcesses.start({ live, count, logins: logins(), observe, admits, log, clock });
+    this.nfs ??= this.closedTrees.run(() =>
+      NfsProcesses.start({ live, count, logins: logins(), observe, admits, log, clock }),
+    );
     return this.nfs;
   }
 }

@@ -4,6 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Ipv4 } from '../base/addresses.ts';
 import type { Clock } from '../base/clock.ts';
 import { errorMessage, FarmError } from '../base/errors.ts';
+import { readJson } from '../base/fields.ts';
 import type { HttpResponse } from '../boot/http/responses.ts';
 import type { HttpRequest, HttpRoutes } from '../boot/http/server.ts';
 import { menuRequest } from '../boot/search-order.ts';
@@ -15,6 +16,7 @@ import { type JobsOptions, jobsPath, onJobs } from '../farm/jobs/jobs.ts';
 import { actionsPath } from '../farm/machines/action-commands.ts';
 import { type BootActions, parseActionCommand } from '../farm/machines/action-store.ts';
 import type { FarmStatus } from '../farm/machines/status.ts';
+import { readTreeRequest, treeRequestPath } from '../farm/roots/end-conflicts.ts';
 import { wipePath } from '../farm/roots/private-directories.ts';
 import type { Page } from '../page/page-parts.ts';
 import type { DeliverBootFile } from './boot-delivery.ts';
@@ -89,6 +91,11 @@ export function farmRoutes(parts: RouteParts): FarmRoutes {
     switch (request.path) {
       case wipePath:
         return onWipe(request, (node) => nodeServices.wipe(node));
+      case treeRequestPath:
+        return {
+          kind: 'json',
+          value: await nodeServices.changeTree(readJson(request.body?.toString() ?? '', readTreeRequest)),
+        };
       case diskActivityPath:
         return { kind: 'json', value: await nodeServices.diskActivity() };
       case jobsPath:

@@ -6,10 +6,11 @@ import type { Attributes, DirectoryEntry, Name, ObjectId } from './tree.ts';
 
 /**
  * File data, in memory or on disk. `stamp` changes when the file is replaced; image files are immutable and have none.
+ * `hash` is the beginning of the SHA-256 in an image's manifest.
  */
 export type Content =
   | { readonly kind: 'bytes'; readonly bytes: Buffer }
-  | { readonly kind: 'file'; readonly path: Buffer; readonly stamp?: string };
+  | { readonly kind: 'file'; readonly path: Buffer; readonly stamp?: string; readonly hash?: number | undefined };
 
 /** Refers to a file on disk. The stamp uses ctime, because `cp -p` and `install -p` can preserve inode and mtime. */
 export function fileBody(

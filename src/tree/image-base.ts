@@ -1,6 +1,7 @@
 // Builds the `Base` of an image from its manifest.
 // Objects are numbered in the manifest's order, so their ids are the same on every server.
 import { type Base, BaseDirectory, type BaseObject, firstImageId, firstOverlayId } from './base.ts';
+import { shortHash } from './digest.ts';
 import type { Device, DirectoryEntry, Kind, ObjectId, Timestamp } from './tree.ts';
 
 /** A line of the manifest: one path of the image. Directories come before their contents. */
@@ -17,6 +18,8 @@ export interface ImageEntry {
   readonly device: Device | undefined;
   /** Paths with the same inode number are hard links. */
   readonly inode: number | undefined;
+  /** SHA-256 of a file's bytes, 64 hex digits. */
+  readonly sha256?: string | undefined;
 }
 
 /** An object whose links and entries are not all known yet. */
@@ -32,14 +35,16 @@ interface Draft {
 /** Makes its path on demand: few files of an image are ever read, and a Buffer for each would take 300 bytes. */
 class ImageFile {
   readonly kind = 'file';
+  readonly hash: number | undefined;
   /** Byte strings. */
   private readonly rootDirectory: string;
   private readonly relativePath: string;
   private fullPath: Buffer | undefined;
 
-  constructor(rootDirectory: string, relativePath: string) {
+  constructor(rootDirectory: string, { path, sha256 }: ImageEntry) {
+    this.hash = sha256 === undefined ? undefined : shortHash(sha256);
     this.rootDirectory = rootDirectory;
-    this.relativePath = relativePath;
+    this.relativePath = path;
   }
 
   get path(): Buffer {
@@ -113,7 +118,7 @@ function finish(draft: Draft, rootDirectory: string): BaseObject {
     parent: draft.parent,
     name: draft.name,
     target: entry.target,
-    content: entry.kind === 'file' ? new ImageFile(rootDirectory, entry.path) : undefined,
+    content: entry.kind === 'file' ? new ImageFile(rootDirectory, entry) : undefined,
     directory: entry.kind === 'directory' ? new BaseDirectory(draft.children) : undefined,
   };
 }

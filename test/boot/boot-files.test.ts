@@ -32,6 +32,7 @@ const profile: Profile = {
   kernelArgs: [],
   consoleLogin: false,
   alwaysOn: false,
+  forget: undefined,
   localBoot: 'firmware',
   root: 'nfs',
   rootAccess: fullAccess,

@@ -43,7 +43,7 @@ export function overlayTake(): Command {
         console.log(written);
       }
       console.log(
-        `${from} keeps its own copy, which hides later changes to the overlay; remove it with: farm private wipe ${from}`,
+        `${from} keeps its own copy, until its next boot finds it unchanged; to remove it now, run: farm private revert ${from} ${printable(path.startsWith('/') ? path : `/${path}`)}`,
       );
     });
 }

@@ -11,6 +11,7 @@ import { loadFarm } from '../../farm/config/config.ts';
 import { privateDirectory } from '../../farm/config/directory.ts';
 import { type Farm, tagClient } from '../../farm/config/farm.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
+import { imageHistory } from '../../farm/images/image-history.ts';
 import { Images } from '../../farm/images/images.ts';
 import { LiveFarm } from '../../farm/published/live.ts';
 import {
@@ -23,7 +24,7 @@ import { wipePrivate } from '../../farm/roots/wipe-private.ts';
 import { selectNodes } from '../../farm/select-nodes.ts';
 import { type Difference, differences } from '../../tree/private/difference.ts';
 import type { Quota } from '../../tree/private/quota.ts';
-import { readPrivate } from '../../tree/private/read-private.ts';
+import { lastVersion, readPrivateOver } from '../../tree/private/read-private.ts';
 import type { TagClient } from '../../tree/tags/tags.ts';
 import { type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
 import { farmDirectory } from '../options.ts';
@@ -33,6 +34,7 @@ import { promptYesNo } from '../prompt.ts';
 import { type JsonOption, report } from '../report.ts';
 import { assertNotRunning } from '../running-nodes.ts';
 import { decodedPath, sizeText, table } from '../text.ts';
+import { conflictCommands } from './private-conflicts.ts';
 
 export function privateCommand(): Command {
   const list = withExclude(new Command('list').description("show the size and base image of each node's private tree"))
@@ -56,11 +58,9 @@ export function privateCommand(): Command {
     .action((nodes: readonly string[], options: WipeOptions, command: Command) =>
       wipeTrees(farmDirectory(command), nodes, options),
     );
-  return new Command('private')
-    .description('manage private trees: files written by nodes')
-    .addCommand(list)
-    .addCommand(diff)
-    .addCommand(wipe);
+  const command = new Command('private').description('manage private trees: files written by nodes');
+  for (const each of [list, diff, ...conflictCommands(), wipe]) command.addCommand(each);
+  return command;
 }
 
 interface WipeOptions extends ExcludeOption {
@@ -146,18 +146,18 @@ function showDifferences(directory: string, name: string, path: string | undefin
   const live = new LiveFarm({ directory, builtinOverlays, programFiles: programFiles(), log: silentLog });
   const { farm, overlay, byName } = live.published;
   assertKnownNodes([name], [...privateTrees(directory), ...byName.keys()]);
-  const { state } = readPrivate(privateDirectory(directory, name));
+  const tree = privateDirectory(directory, name);
   const node = byName.get(name);
-  const version = state.start?.version;
-  const base = version === undefined ? undefined : new Images(directory, overlay).base(version);
+  const version = lastVersion(tree);
+  const images = new Images(directory, overlay);
+  const base = version === undefined ? undefined : images.base(version);
   if (version !== undefined && base === undefined) {
     const hint = `restart ${name}, which carries its private files over to the current image; or put images/${version} back; or delete its files: farm private wipe ${name}`;
     throw new FarmError('private.version-gone', `the image ${version} that ${name} has booted is gone`, hint);
   }
-  const all =
-    base === undefined
-      ? []
-      : differences(state, base, node === undefined ? orphanTagClient(name) : tagClient(farm, node));
+  const client = node === undefined ? orphanTagClient(name) : tagClient(farm, node);
+  const root = base && readPrivateOver(tree, base, client, imageHistory(directory, images));
+  const all = root === undefined ? [] : differences(root.state, root.base, client);
   const top =
     path === undefined
       ? ''

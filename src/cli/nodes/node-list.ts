@@ -86,6 +86,7 @@ function valuesOf(node: Node): readonly Value[] {
   const booted = {
     image: profile.image,
     root: profile.root,
+    ...(profile.forget === undefined ? {} : { forget: profile.forget.except.length === 0 || profile.forget }),
     loader: profile.loader,
     boot: profile.boot,
     ...(profile.localBoot === 'loader' && profile.origins['local_boot'] !== 'default' ? { local_boot: 'loader' } : {}),

@@ -18,6 +18,7 @@ import { cpuFindings } from '../../farm/explain/doctor-cpus.ts';
 import { deviceFindings } from '../../farm/explain/doctor-devices.ts';
 import { diskFindings, mayBeStalling, stallSeconds } from '../../farm/explain/doctor-disks.ts';
 import { gatherFacts } from '../../farm/explain/doctor-facts.ts';
+import { forgetFindings } from '../../farm/explain/doctor-forget.ts';
 import { disruptionFindings, nodeFindings } from '../../farm/explain/doctor-nodes.ts';
 import { ineffectiveImageFindings, ineffectiveOverlayFindings } from '../../farm/explain/doctor-overlays.ts';
 import { localBootFindings, shimFindings } from '../../farm/explain/doctor-own-system.ts';
@@ -89,6 +90,7 @@ export function doctorCommand(features: readonly Feature[]): Command {
         ...storedImages(directory).flatMap(({ versions }) => versions.flatMap(imageSecretFindings)),
         ...shimFindings(farm),
         ...localBootFindings(farm),
+        ...forgetFindings(farm),
         ...ofNodes,
         ...disruptionFindings(status),
         ...cpuFindings(status.cpuKinds ?? []),

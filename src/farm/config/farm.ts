@@ -89,6 +89,8 @@ export interface Profile {
   readonly alwaysOn: boolean;
   /** Whether the root is mounted by NFS or loaded into memory. */
   readonly root: 'nfs' | 'ram';
+  /** Present if each boot starts from a clean image, with the paths that it keeps. */
+  readonly forget: { readonly except: readonly string[] } | undefined;
   /** Permissions on the mounted root. */
   readonly rootAccess: Access;
   /** Directories shared among the nodes of all profiles that list the same path. */

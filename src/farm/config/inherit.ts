@@ -26,6 +26,7 @@ const defaults = {
   console_login: false,
   always_on: false,
   root: 'nfs',
+  forget: false,
   loader: 'auto',
   boot: 'default',
   local_boot: 'loader',
@@ -132,6 +133,7 @@ function valuesOf(layers: readonly Layer[]): Values {
   const consoleLogin = resolveKey('console_login') ?? defaults.console_login;
   const alwaysOn = resolveKey('always_on') ?? defaults.always_on;
   const root = resolveKey('root') ?? defaults.root;
+  const forget = forgetOf(resolveKey('forget'));
   const loader = resolveKey('loader') ?? defaults.loader;
   const boot = resolveKey('boot') ?? defaults.boot;
   const localBoot = resolveKey('local_boot') ?? defaults.local_boot;
@@ -155,6 +157,7 @@ function valuesOf(layers: readonly Layer[]): Values {
     consoleLogin,
     alwaysOn,
     root,
+    forget,
     loader,
     boot,
     localBoot,
@@ -164,6 +167,10 @@ function valuesOf(layers: readonly Layer[]): Values {
     ...devices,
     origins,
   };
+}
+
+function forgetOf(text: BootText['forget'] = defaults.forget): Profile['forget'] {
+  return text === true ? { except: [] } : text || undefined;
 }
 
 /** Each quota field is inherited separately. */

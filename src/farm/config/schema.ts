@@ -184,6 +184,14 @@ const quotaObjectSchema = z.strictObject({ bytes: sizeSchema.optional(), objects
 /** `2g`, or `{ bytes: 2g, objects: 100000 }`. */
 const quotaSchema = z.preprocess((value) => (typeof value === 'object' ? value : { bytes: value }), quotaObjectSchema);
 
+const keptPathSchema = z
+  .string()
+  .regex(/^(\/(?!\.\.?(\/|$))[^/*?\0]+)+\/?$/, 'expected an absolute path without wildcards, such as /var/log');
+/** `true`, or `{ except: [/var/log] }`. */
+const forgetSchema = z.union([z.boolean(), z.strictObject({ except: z.array(keptPathSchema) })], {
+  error: 'expected true, false, or the paths to keep, such as { except: [/var/log] }',
+});
+
 /** Profile keys that a node may override. Defaults are in inherit.ts. */
 export const bootSchema = z.strictObject({
   image: z
@@ -194,6 +202,7 @@ export const bootSchema = z.strictObject({
   console_login: z.boolean().optional(),
   always_on: z.boolean().optional(),
   root: z.enum(['nfs', 'ram']).optional(),
+  forget: forgetSchema.optional(),
   loader: loaderSchema.optional(),
   boot: z.enum(bootActions).optional(),
   local_boot: z.enum(['firmware', 'loader']).optional(),

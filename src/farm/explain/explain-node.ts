@@ -9,6 +9,7 @@ import type { TreeUser } from '../../tree/tree.ts';
 import { privateDirectory, sharedDirectory } from '../config/directory.ts';
 import { type Node, tagClient } from '../config/farm.ts';
 import { requireOwnDisks } from '../disks/missing.ts';
+import { imageHistory } from '../images/image-history.ts';
 import { Images, type ImageVersion } from '../images/images.ts';
 import type { Published } from '../published/live.ts';
 import { type Layers, rootLayerObject } from './explain-layers.ts';
@@ -74,7 +75,9 @@ export function nodeRoot(
     );
   }
   const client = { ...tagClient(farm, node), ...(user === undefined ? {} : { user }) };
-  const written = inMemory ? emptyPrivateState : readPrivateOver(home, base);
+  const written = inMemory
+    ? emptyPrivateState
+    : readPrivateOver(home, base, tagClient(farm, node), imageHistory(directory, images)).state;
   return { node, layers: { base, image, written, client, contents: join(home, 'content') }, version, booted, current };
 }
 

@@ -67,6 +67,18 @@ function storedImage(farm: string, name: string): StoredImage {
   };
 }
 
+/** Lists an image's versions, the newest first, without reading their manifests. */
+export function storedVersionsOf(farm: string, image: string): readonly { name: string; builtMs: number }[] {
+  const directory = join(imagesDirectory(farm), image);
+  return namesIn(directory)
+    .filter((version) => versionPattern.test(version))
+    .flatMap((version) => {
+      const stat = statSync(join(directory, version, 'manifest.json'), { throwIfNoEntry: false });
+      return stat === undefined ? [] : [{ name: `${image}/${version}`, builtMs: stat.mtimeMs }];
+    })
+    .sort((a, b) => b.builtMs - a.builtMs);
+}
+
 /** A name such as 203108011200 only looks like a version. A damaged version still has one of its parts, or nothing. */
 function isForeign(directory: string): boolean {
   const names = unlessError(['ENOENT', 'EACCES'], () => readdirSync(directory)) ?? [];

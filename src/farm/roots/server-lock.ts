@@ -12,22 +12,24 @@ export interface ServerWork {
   readonly path: string;
   /** Body of the POST to that path. */
   readonly body: string;
-  /** Performs the work while holding the server's lock. */
-  readonly runLocally: () => void;
+  /** Performs the work while holding the server's lock. It may return what the server would answer. */
+  readonly runLocally: (() => void) | (() => Promise<string>);
   /** Shown to a server that starts meanwhile: `a private tree is being wiped`. */
   readonly busyMessage: string;
 }
 
-/** Throws `private.refused`. */
-export async function runOnServerOrLocally(farm: string, work: ServerWork, clock: Clock): Promise<void> {
-  if (await doneByServer(farm, work)) return;
+/** Returns the answer. Throws `private.refused`. */
+export async function runOnServerOrLocally(farm: string, work: ServerWork, clock: Clock): Promise<string> {
+  const answer = await askServer(farm, work);
+  if (answer !== undefined) return answer;
   const lock = await lockServer(farm, work.busyMessage, clock);
   if (lock === undefined) {
-    if (await doneByServer(farm, work)) return;
+    const late = await askServer(farm, work);
+    if (late !== undefined) return late;
     throw new FarmError('private.refused', 'a server is starting or stopping', 'try again');
   }
   try {
-    work.runLocally();
+    return (await work.runLocally()) ?? '';
   } finally {
     await lock.close();
   }
@@ -48,10 +50,10 @@ export async function lockServer(
   );
 }
 
-/** Asks the running server to do the work. Returns false if no server runs. */
-async function doneByServer(farm: string, { path, body }: ServerWork): Promise<boolean> {
+/** Asks the running server to do the work. Returns undefined if no server runs. */
+async function askServer(farm: string, { path, body }: ServerWork): Promise<string | undefined> {
   const answer = await callServer(farm, path, replyTimeoutMs, body);
-  if (answer === undefined || answer.status === 200) return answer !== undefined;
+  if (answer === undefined || answer.status === 200) return answer?.text;
   throw new FarmError(
     'private.refused',
     `the running server could not carry out the request: ${answer.text.trim()}`,

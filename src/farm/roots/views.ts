@@ -26,11 +26,21 @@ import { type Node, tagClient } from '../config/farm.ts';
 import type { CallerChecks, Logins } from '../config/node-trust.ts';
 import { findShared, firstSharedOwner, type SharedPath } from '../config/shared.ts';
 import { mountable, trustOf } from '../config/trust.ts';
+import { imageHistory } from '../images/image-history.ts';
 import type { Images, ImageVersion } from '../images/images.ts';
 import type { FollowedFarm, Published } from '../published/live.ts';
 import { holdJournals, isHeld } from './backup-hold.ts';
+import {
+  changeOpenTree,
+  requireNode,
+  type TreeOutcome,
+  type TreeRequest,
+  versionOfTree,
+  withRefusal,
+} from './end-conflicts.ts';
 import { Preloads } from './preloads.ts';
 import { removingPrivate } from './private-directories.ts';
+import { settleAtBoot } from './settle-tree.ts';
 import { SharedTrees } from './shared-trees.ts';
 import { TreeTaskQueue } from './tree-work.ts';
 
@@ -54,7 +64,7 @@ export class NodeViews implements NfsExports {
   /** Shared by all private trees: per-tree caches would exhaust descriptors at a few hundred nodes. */
   private readonly privateFiles: OpenFiles;
   private readonly preloads: Preloads;
-  private readonly cleanups = new Loads<void>();
+  private readonly boots = new Loads<void>();
   private isClosed = false;
   private readonly fileCache = new FileCache();
   /** The disk that all private trees are on. */
@@ -124,13 +134,17 @@ export class NodeViews implements NfsExports {
     const wanted = named ?? this.lastVersion(node) ?? this.images.current(node.profile.image);
     const view = wanted === undefined ? undefined : this.opened(node, wanted);
     if (view === undefined) return undefined;
-    // The node is booting, so its unlinked files are no longer open.
-    const { leftOpen } = view.store;
-    if (named !== undefined && leftOpen.size > 0) this.cleanups.get(node.name, () => leftOpen.removeFrom(view.tree));
+    if (named !== undefined && rest.length === 0)
+      this.boots.get(node.name, () => this.work.run(node.name, () => this.settleAtBoot(node)));
     const within = named === undefined ? path : rest.join('/');
     if (this.callerChecks !== undefined && /[^/]/.test(within)) return undefined;
     return { owner: node.id, tree: view.tree, access: node.profile.rootAccess, within };
   };
+
+  private async settleAtBoot(node: Node): Promise<void> {
+    const view = this.open.get(node.name);
+    if (view !== undefined) await settleAtBoot({ ...view, node }, this.clock, this.log);
+  }
 
   readonly view = (owner: number, generation: number, client: Ipv4): ServedTree | undefined => {
     const node = this.live.published.byAddress.get(client);
@@ -233,7 +247,13 @@ export class NodeViews implements NfsExports {
   private async openView(node: Node, version: ImageVersion, base: Base, client: TagClient): Promise<void> {
     const { directory } = this.live;
     const store = await runCooperatively(
-      PrivateStore.opening(privateDirectory(directory, node.name), base, client, this.privateFiles),
+      PrivateStore.opening(
+        privateDirectory(directory, node.name),
+        base,
+        client,
+        this.privateFiles,
+        imageHistory(directory, this.images),
+      ),
       (wait) => this.privateFiles.disk.run('change', wait, { client: node.address, uid: 0 }),
     );
     await store.catchUp();
@@ -333,6 +353,23 @@ export class NodeViews implements NfsExports {
       );
       this.log('warn', 'private.wiped', { node: name, mounted: view !== undefined });
     });
+  }
+
+  /** Carries out `farm private revert` or `keep`, and opens the tree for it if necessary. */
+  async changeTree(request: TreeRequest): Promise<TreeOutcome> {
+    let outcome: TreeOutcome = { paths: [] };
+    await this.work.run(request.node, async () => {
+      const context = { farm: this.live.published.farm, images: this.images, clock: this.clock };
+      outcome = await withRefusal(async () => {
+        const node = requireNode(context.farm, request.node);
+        const version = this.open.has(node.name) ? undefined : versionOfTree(context, node);
+        const base = version === undefined ? undefined : this.images.base(version);
+        if (base !== undefined) await this.openView(node, base.version, base, tagClient(context.farm, node));
+        const store = this.open.get(node.name)?.store;
+        return store === undefined ? outcome : changeOpenTree(context, store, request);
+      });
+    });
+    return outcome;
   }
 
   /** Abandons a view whose private tree was removed or replaced on disk and can no longer be saved. */

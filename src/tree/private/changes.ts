@@ -3,14 +3,29 @@
 import { WireError } from '../../base/errors.ts';
 import { isSeries } from '../number-series.ts';
 import type { Kind, Name, ObjectId } from '../tree.ts';
-import type { PrivateObject } from './rows.ts';
-import { areDeltas, fileColumns, unsignedColumns } from './rows.ts';
+import type { Origin, PrivateObject } from './rows.ts';
+import { areDeltas, fileColumns, permissionKeys, unsignedColumns } from './rows.ts';
+
+/** Format 1 has no number, and no origins or overrides. */
+export const journalFormat = 2;
+
+export interface Start {
+  readonly version: string;
+  readonly epoch: number;
+  readonly format?: number | undefined;
+  /** Present if the node's last boot forgot its changes: the paths that it kept. */
+  readonly keeps?: readonly string[] | undefined;
+}
 
 /** A journal entry is a list of changes, applied atomically. */
 export type Change =
   /** Creates or replaces an object. `path` is set for copied-up objects. */
   | { readonly put: PrivateObject; readonly path?: string }
-  | { readonly name: readonly [directory: ObjectId, name: Name, id: ObjectId, cookie: number] }
+  /** An origin stays with its name until `unname`. */
+  | {
+      readonly name: readonly [directory: ObjectId, name: Name, id: ObjectId, cookie: number];
+      readonly origin?: Origin | undefined;
+    }
   /** Batched `put` of node-created files, as row deltas (rows.ts). Frees no content. */
   | { readonly files: readonly number[] }
   /** Batched `name` for one directory. Ids and cookies are deltas. */
@@ -23,21 +38,14 @@ export type Change =
       ];
     }
   /** Hides the base's entry of this name. */
-  | { readonly whiteout: readonly [directory: ObjectId, name: Name] }
+  | { readonly whiteout: readonly [directory: ObjectId, name: Name]; readonly origin?: Origin | undefined }
   | { readonly unname: readonly [directory: ObjectId, name: Name] }
   /** Writes are not journaled, so the content file's size and times are authoritative until the next `put`. */
   | { readonly written: ObjectId }
   /** Removes an object with no links left. */
   | { readonly drop: ObjectId; readonly path?: string }
   /** With `series`, ids from `next` onwards belong to it. */
-  | {
-      readonly start: {
-        readonly version: string;
-        readonly epoch: number;
-        readonly next: number;
-        readonly series?: number;
-      };
-    };
+  | { readonly start: Start & { readonly next: number; readonly series?: number } };
 
 /** Validates an entry in place, since a journal can have millions of changes. Throws `WireError` if invalid. */
 export function readChanges(entry: unknown): readonly Change[] {
@@ -65,6 +73,7 @@ const kinds: ReadonlySet<unknown> = new Set<Kind>([
 function isChange(value: unknown): value is Change {
   if (typeof value !== 'object' || value === null) return false;
   if ('path' in value && typeof value.path !== 'string') return false;
+  if ('origin' in value && !isOrigin(value.origin)) return false;
   if ('put' in value) return isPrivateObject(value.put);
   if ('name' in value)
     return isDirectoryAndName(value.name) && isUnsignedInteger(value.name[2]) && isUnsignedInteger(value.name[3]);
@@ -98,8 +107,20 @@ function isStart(value: unknown): boolean {
     typeof value.version === 'string' &&
     isUnsignedInteger(value.epoch) &&
     isUnsignedInteger(value.next) &&
-    (!('series' in value) || isSeries(value.series))
+    (!('series' in value) || isSeries(value.series)) &&
+    (!('format' in value) || isUnsignedInteger(value.format)) &&
+    (!('keeps' in value) || (Array.isArray(value.keeps) && value.keeps.every((path) => typeof path === 'string')))
   );
+}
+
+function isOverrides(value: unknown): value is object {
+  if (typeof value !== 'object' || value === null) return false;
+  const from: Partial<Record<(typeof permissionKeys)[number], unknown>> = value;
+  return permissionKeys.every((key) => from[key] === undefined || Number.isSafeInteger(from[key]));
+}
+
+function isOrigin(value: unknown): boolean {
+  return isOverrides(value) && 'digest' in value && typeof value.digest === 'string';
 }
 
 function isPrivateObject(value: unknown): value is PrivateObject {
@@ -127,13 +148,19 @@ function hasOptionalValues({
   target,
   content,
   below,
+  origin,
+  overrides,
+  madeAs,
 }: Partial<Record<keyof PrivateObject, unknown>>): boolean {
   return (
     (allocated === undefined || isUnsignedInteger(allocated)) &&
     (device === undefined || isDevice(device)) &&
     (target === undefined || typeof target === 'string') &&
     (content === undefined || content === 'base' || isUnsignedInteger(content)) &&
-    (below === undefined || isTime(below))
+    (below === undefined || isTime(below)) &&
+    (origin === undefined || typeof origin === 'string') &&
+    (overrides === undefined || isOverrides(overrides)) &&
+    (madeAs === undefined || isUnsignedInteger(madeAs))
   );
 }
 

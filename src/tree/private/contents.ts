@@ -43,7 +43,7 @@ export class Contents {
   private readonly keyPrefix = `${++instances} `;
   private readonly requester: Requester;
   private readonly stats = new Loads<ContentStat | undefined>();
-  private readonly directory: string;
+  readonly directory: string;
   private readonly files: OpenFiles;
   /** Content files that may not be on disk yet: written since the last sync, or by an earlier process. */
   private readonly unsynced = new NumberMap<true>();

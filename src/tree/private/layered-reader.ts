@@ -63,7 +63,9 @@ export class LayeredReader {
   }
 
   attributes(id: ObjectId): Attributes {
-    return this.store.object(id) ?? this.baseObject(id);
+    const stored = this.store.storedId(id);
+    const object = this.store.object(stored) ?? this.baseObject(stored);
+    return stored === id ? object : { ...object, id };
   }
 
   protected baseObject(id: ObjectId): BaseObject {
@@ -77,6 +79,11 @@ export class LayeredReader {
   }
 
   lookup(directory: ObjectId, name: Name): ObjectId {
+    return this.store.shownId(this.require(this.store.storedId(directory), name));
+  }
+
+  /** Like all methods that are not public, this takes and returns the ids of `PrivateStore.storedId`. */
+  protected require(directory: ObjectId, name: Name): ObjectId {
     this.checkDirectory(directory);
     const id = this.find(directory, name);
     if (id === undefined) throw new TreeError(name.length > nameMax ? 'NAMETOOLONG' : 'NOENT');
@@ -107,11 +114,22 @@ export class LayeredReader {
   }
 
   parent(directory: ObjectId): ObjectId {
+    return this.store.shownId(this.parentOf(this.store.storedId(directory)));
+  }
+
+  protected parentOf(directory: ObjectId): ObjectId {
     this.checkDirectory(directory);
     return this.store.object(directory)?.parent ?? this.baseObject(directory).parent;
   }
 
   *entries(directory: ObjectId, cookie: number): Iterable<DirectoryEntry> {
+    for (const entry of this.storedEntries(this.store.storedId(directory), cookie)) {
+      const id = this.store.shownId(entry.id);
+      yield id === entry.id ? entry : { ...entry, id };
+    }
+  }
+
+  private *storedEntries(directory: ObjectId, cookie: number): Iterable<DirectoryEntry> {
     this.checkDirectory(directory);
     const own = this.store.entries(directory);
     const below = directory < firstPrivateId ? this.base.object(directory)?.directory : undefined;

@@ -19,6 +19,7 @@ import { UserViews } from '../user-views.ts';
 import { ChangeClock } from './change-clock.ts';
 import type { Change } from './changes.ts';
 import { type LayeredOptions, LayeredReader } from './layered-reader.ts';
+import { overridesAfter } from './origins.ts';
 import { roundUpToBlocks } from './private-state.ts';
 import { checkQuota, maxWriteGrowth, objectBytes, spaceWithin } from './quota.ts';
 import { copiedUp } from './reconcile.ts';
@@ -150,11 +151,12 @@ export class LayeredTree extends LayeredReader implements Tree {
 
   /** Returns the private object, or its would-be copy-up, without recording anything. */
   private privateObject(id: ObjectId): PrivateObject {
-    return this.store.object(id) ?? copiedUp(this.baseObject(id));
+    const stored = this.store.storedId(id);
+    return this.store.object(stored) ?? copiedUp(this.baseObject(stored));
   }
 
   create(directory: ObjectId, name: Name, object: NewObject, change: AttributeChange): Promise<ObjectId> {
-    return this.store.exclusively(() => this.createNow(directory, name, object, change));
+    return this.store.exclusively(() => this.createNow(this.store.storedId(directory), name, object, change));
   }
 
   private async createNow(
@@ -203,17 +205,18 @@ export class LayeredTree extends LayeredReader implements Tree {
     if (this.find(directory, name) !== undefined) throw new TreeError('EXIST');
   }
 
-  async change(id: ObjectId, change: AttributeChange): Promise<void> {
-    const keepsData = change.size !== undefined && change.size > 0 && change.size !== this.privateObject(id).size;
-    if (keepsData) await this.copyUpAside(id);
+  async change(shown: ObjectId, change: AttributeChange): Promise<void> {
+    const keepsData = change.size !== undefined && change.size > 0 && change.size !== this.attributes(shown).size;
+    if (keepsData) await this.copyUpAside(shown);
     return this.store.exclusively(async () => {
+      const id = this.store.storedId(shown);
       const object = change.size === undefined ? this.privateObject(id) : await this.resized(id, change.size);
       const now = this.times.now();
+      const wanted = { mode: change.mode ?? object.mode, uid: change.uid ?? object.uid, gid: change.gid ?? object.gid };
       const put: PrivateObject = {
         ...object,
-        mode: change.mode ?? object.mode,
-        uid: change.uid ?? object.uid,
-        gid: change.gid ?? object.gid,
+        ...wanted,
+        overrides: overridesAfter(object, wanted, this.base.object(id)),
         atime: this.times.resolve(change.atime) ?? object.atime,
         mtime: this.times.resolve(change.mtime) ?? (change.size === undefined ? object.mtime : now),
         ctime: now,
@@ -235,8 +238,9 @@ export class LayeredTree extends LayeredReader implements Tree {
     return { ...object, size, allocated: await this.store.resize(object.content, size) };
   }
 
-  link(id: ObjectId, directory: ObjectId, name: Name): Promise<void> {
+  link(id: ObjectId, shown: ObjectId, name: Name): Promise<void> {
     return this.store.exclusively(async () => {
+      const directory = this.store.storedId(shown);
       this.checkDirectory(directory);
       const object = this.privateObject(id);
       if (object.kind === 'directory') throw new TreeError('ISDIR');
@@ -250,9 +254,10 @@ export class LayeredTree extends LayeredReader implements Tree {
     });
   }
 
-  remove(directory: ObjectId, name: Name): Promise<void> {
+  remove(shown: ObjectId, name: Name): Promise<void> {
     return this.store.exclusively(async () => {
-      const id = this.lookup(directory, name);
+      const directory = this.store.storedId(shown);
+      const id = this.require(directory, name);
       if (this.attributes(id).kind === 'directory') throw new TreeError('ISDIR');
       await this.store.commit([
         this.removeEntry(directory, name),
@@ -262,9 +267,10 @@ export class LayeredTree extends LayeredReader implements Tree {
     });
   }
 
-  removeDirectory(directory: ObjectId, name: Name): Promise<void> {
+  removeDirectory(shown: ObjectId, name: Name): Promise<void> {
     return this.store.exclusively(async () => {
-      const id = this.lookup(directory, name);
+      const directory = this.store.storedId(shown);
+      const id = this.require(directory, name);
       this.checkEmpty(id);
       await this.store.commit([this.removeEntry(directory, name), { drop: id }, this.touchDirectory(directory, -1)]);
     });
@@ -274,11 +280,12 @@ export class LayeredTree extends LayeredReader implements Tree {
     for (const _entry of this.entries(directory, 0)) throw new TreeError('NOTEMPTY');
   }
 
-  rename(from: ObjectId, name: Name, to: ObjectId, newName: Name): Promise<void> {
+  rename(shownFrom: ObjectId, name: Name, shownTo: ObjectId, newName: Name): Promise<void> {
     return this.store.exclusively(async () => {
+      const [from, to] = [this.store.storedId(shownFrom), this.store.storedId(shownTo)];
       this.checkDirectory(from);
       this.checkDirectory(to);
-      const id = this.lookup(from, name);
+      const id = this.require(from, name);
       if (newName.length > nameMax) throw new TreeError('NAMETOOLONG');
       const target = this.find(to, newName);
       if (target === id) return;
@@ -312,7 +319,7 @@ export class LayeredTree extends LayeredReader implements Tree {
   }
 
   private isWithin(directory: ObjectId, ancestor: ObjectId): boolean {
-    for (let at = directory; at !== ancestor; at = this.parent(at)) if (at === this.root) return false;
+    for (let at = directory; at !== ancestor; at = this.parentOf(at)) if (at === this.root) return false;
     return true;
   }
 

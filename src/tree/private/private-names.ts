@@ -2,6 +2,7 @@
 import { firstPrivateId, lastPrivateNumber } from '../base.ts';
 import { TextMap } from '../large-maps.ts';
 import type { DirectoryEntry, Name, ObjectId } from '../tree.ts';
+import type { Origin } from './rows.ts';
 
 /** A whiteout hides the base's entry of the same name. */
 export type PrivateEntry = { readonly id: ObjectId; readonly cookie: number } | 'whiteout';
@@ -20,6 +21,8 @@ export class PrivateNames {
   /** The entries in cookie order, split into non-empty blocks. */
   readonly runs: Run[] = [];
   private readonly runOf = new TextMap<Run>();
+  /** The origins of the entries and whiteouts that have taken the place of something in the base. */
+  origins: Map<Name, Origin> | undefined;
   private hidden: Set<Name> | undefined;
 
   get whiteouts(): Iterable<Name> {
@@ -55,6 +58,12 @@ export class PrivateNames {
       this.runs.push(run);
     }
     this.runOf.set(name, run);
+  }
+
+  setOrigin(name: Name, origin: Origin | undefined): void {
+    if (origin === undefined) return;
+    this.origins ??= new Map();
+    this.origins.set(name, origin);
   }
 
   hide(name: Name): void {

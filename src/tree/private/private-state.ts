@@ -4,7 +4,7 @@ import { firstPrivateId } from '../base.ts';
 import { NumberMap } from '../large-maps.ts';
 import { NumberSeries } from '../number-series.ts';
 import type { Name, ObjectId } from '../tree.ts';
-import type { Change } from './changes.ts';
+import type { Change, Start } from './changes.ts';
 import { IdAllocator } from './id-allocator.ts';
 import { PrivateNames } from './private-names.ts';
 import { PrivateObjects } from './private-objects.ts';
@@ -45,7 +45,9 @@ export class PrivateState {
   readonly paths = new Map<ObjectId, string>();
   /** Files that were written since the journal recorded their size and times. */
   readonly written = new NumberMap<true>();
-  start: { readonly version: string; readonly epoch: number } | undefined;
+  /** The base ids of merged directories, by their `madeAs`. */
+  readonly merged = new Map<ObjectId, ObjectId>();
+  start: Start | undefined;
   readonly ids = new IdAllocator();
   series = new NumberSeries();
   /** Content numbers are only file names, so they have no upper limit. */
@@ -63,11 +65,14 @@ export class PrivateState {
     if ('drop' in change) return this.drop(change.drop, change.path);
     if ('name' in change) {
       this.setName(...change.name);
+      this.namesIn(change.name[0]).setOrigin(change.name[1], change.origin);
     } else if ('whiteout' in change) {
       this.namesIn(change.whiteout[0]).hide(change.whiteout[1]);
+      this.namesIn(change.whiteout[0]).setOrigin(change.whiteout[1], change.origin);
       this.leftOpen.onNameRemoved(...change.whiteout);
     } else if ('unname' in change) {
       this.names.get(change.unname[0])?.delete(change.unname[1]);
+      this.names.get(change.unname[0])?.origins?.delete(change.unname[1]);
       this.leftOpen.onNameRemoved(...change.unname);
     } else if ('written' in change) {
       if (this.objects.has(change.written)) this.written.set(change.written, true);
@@ -76,8 +81,8 @@ export class PrivateState {
     } else if ('names' in change) {
       this.setNames(...change.names);
     } else {
-      const { version, epoch, next, series } = change.start;
-      this.start = { version, epoch };
+      const { next, series, ...start } = change.start;
+      this.start = start;
       this.ids.used(next - 1);
       if (series !== undefined) this.series.add({ next, series });
     }
@@ -119,6 +124,13 @@ export class PrivateState {
     return typeof object?.content === 'number' ? object.content : undefined;
   }
 
+  /** Forgets all changes to an object of the base, and the entries in it, without journaling. */
+  reset(id: ObjectId): void {
+    this.drop(id, undefined);
+    this.dropped.delete(id);
+    this.paths.delete(id);
+  }
+
   /**
    * Replaces an object without journaling, for sizes and times recoverable from its content file. Returns the old
    * object.
@@ -132,6 +144,8 @@ export class PrivateState {
   }
 
   private count(object: PrivateObject, sign: 1 | -1): void {
+    if (object.madeAs !== undefined && sign === 1) this.merged.set(object.madeAs, object.id);
+    else if (object.madeAs !== undefined) this.merged.delete(object.madeAs);
     this.used.bytes += sign * contentBytes(object);
     this.used.objects += sign * quotaObjectCount(object);
   }

@@ -6,18 +6,23 @@ import type { DiskQueue } from '../../base/disk/disk-queue.ts';
 import { SharedRun } from '../../base/disk/shared-run.ts';
 import { makeOwnedDirectory, makeOwnedDirectoryAsync } from '../../base/files/owner.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
-import { forEach, onDisk, type Steps } from '../../base/steps.ts';
+import { forEach, onDisk, runCooperatively, type Steps } from '../../base/steps.ts';
 import { type Base, type Content, lastPrivateNumber } from '../base.ts';
+import { NumberMap } from '../large-maps.ts';
+import type { SeriesStart } from '../number-series.ts';
 import { ioError, type OpenFiles } from '../open-files.ts';
 import type { TagClient } from '../tags/tags.ts';
 import type { ObjectId } from '../tree.ts';
-import type { Change } from './changes.ts';
+import { type Adapted, adaptServed, adaptStored, noHistory } from './adapt.ts';
+import { type Change, journalFormat } from './changes.ts';
 import { Contents, reopenedTree } from './contents.ts';
+import type { ImageHistory } from './infer-origins.ts';
+import { hidesBase, withOrigins } from './origins.ts';
 import type { PrivateNames } from './private-names.ts';
 import { PrivateState, roundUpToBlocks, type Usage } from './private-state.ts';
-import { rebase, withPath } from './rebase.ts';
-import { reconcile } from './reconcile.ts';
+import { withPath } from './rebase.ts';
 import { allocatedIfSparse, Recovery } from './recovery.ts';
+import type { Root } from './root.ts';
 import type { PrivateObject } from './rows.ts';
 import type { SillyRenames } from './silly-renames.ts';
 import { writtenBatchSize, writtenFiles } from './snapshot.ts';
@@ -39,7 +44,7 @@ export class PrivateStore {
   private isClosed = false;
   readonly unused = new UnusedContents();
   /** This session's series start. Journaled with the first change, so that reading writes nothing. */
-  private unrecorded: readonly Change[] = [];
+  private unrecordedSeries: SeriesStart | undefined;
 
   private constructor(base: Base, client: TagClient, journal: StateJournal, contents: Contents) {
     this.currentBase = base;
@@ -49,18 +54,23 @@ export class PrivateStore {
     this.recovery = new Recovery(contents);
     const { start } = this.state;
     this.epoch = start?.epoch ?? randomBytes(4).readUInt32BE(0);
-    this.state.start = { version: base.version, epoch: this.epoch };
-    if (start === undefined) journal.record([{ start: { ...this.state.start, next: this.state.ids.unused } }]);
-    else if (start.version !== base.version) journal.markBehind();
-    if (start !== undefined)
-      this.unrecorded = [{ start: { ...this.state.start, ...this.state.series.begin(this.state.ids.unused) } }];
+    if (start === undefined) {
+      this.state.start = { version: base.version, epoch: this.epoch, format: journalFormat };
+      journal.record([{ start: { ...this.state.start, next: this.state.ids.unused } }]);
+    } else this.unrecordedSeries = this.state.series.begin(this.state.ids.unused);
   }
 
   /**
    * Opens the store over `base`. Changes made over another image version are rebased by path; `catchUp` persists the
    * result. `files` is a descriptor cache shared between stores.
    */
-  static *opening(directory: string, base: Base, client: TagClient, files?: OpenFiles): Steps<PrivateStore> {
+  static *opening(
+    directory: string,
+    base: Base,
+    client: TagClient,
+    files?: OpenFiles,
+    history: ImageHistory = noHistory,
+  ): Steps<PrivateStore> {
     const path = join(directory, 'content');
     yield* onDisk(
       () => makeOwnedDirectory(path, 0o700),
@@ -75,7 +85,7 @@ export class PrivateStore {
     );
     try {
       yield* store.recovery.begin(store.state, store.unused);
-      yield* store.adapt(base);
+      yield* store.adopt(yield* adaptStored(store.root, history));
       return store;
     } catch (error) {
       void Promise.allSettled([store.abandon()]); // only releases the descriptor; the caller gets the original error
@@ -85,6 +95,11 @@ export class PrivateStore {
 
   private get state(): PrivateState {
     return this.journal.state;
+  }
+
+  /** The layers as they are now. They may be read in steps only within `exclusively`. */
+  get root(): Root {
+    return { state: this.state, base: this.currentBase, client: this.client, contents: this.contents.directory };
   }
 
   get queue(): DiskQueue {
@@ -116,26 +131,53 @@ export class PrivateStore {
 
   /** Switches to the same image version with different overlays, within `exclusively`. `catchUp` persists that. */
   *replacingBase(base: Base): Steps {
+    const earlier = this.currentBase;
+    const isSameObject = (id: ObjectId) => earlier.object(id) === base.object(id);
     let isSame = true;
     yield* forEach(this.state.paths.keys(), (id) => {
-      isSame &&= this.currentBase.object(id) === base.object(id);
+      isSame &&= isSameObject(id) && isSameObject(base.object(id)?.parent ?? id);
     });
-    if (!isSame) yield* this.adapt(base);
+    if (!isSame) yield* this.adopt(yield* adaptServed({ ...this.root, base }, earlier), base);
     this.currentBase = base;
   }
 
   /** On a full disk the result stays in memory only, so nodes can keep reading. */
-  private *adapt(base: Base): Steps {
-    const state = yield* rebase(this.state, base);
-    const isRebased = state !== this.state;
+  private *adopt({ state, isRewritten, corrections }: Adapted, base = this.currentBase): Steps {
     const unused: (number | undefined)[] = [];
-    yield* forEach(yield* reconcile(state, base, this.client, isRebased), (correction) => {
-      const change = withPath(correction, base);
-      if (!isRebased) this.journal.record([change]);
+    yield* forEach(corrections, (change) => {
+      if (!isRewritten) this.journal.record([change]);
       unused.push(state.apply(change));
     });
-    if (isRebased) this.journal.markBehind(state);
+    if (isRewritten) this.serve(state);
+    this.currentBase = base;
     yield* forEach(unused, (content) => this.release(content));
+  }
+
+  /**
+   * Switches to a changed copy of the state, within `exclusively`. The journal is replaced by a rename, so a crash leaves
+   * one of the two. `save` persists the result.
+   */
+  async replaceState(state: PrivateState): Promise<void> {
+    const old = this.state;
+    await this.contents.syncPromised();
+    const kept = new NumberMap<true>();
+    await runCooperatively(forEach(state.objects.contents(), (content) => kept.set(content, true)));
+    this.serve(state);
+    await runCooperatively(forEach(old.objects.contents(), (each) => this.release(kept.has(each) ? undefined : each)));
+    await this.catchUp();
+  }
+
+  /** Copy-ups and reads have gone on while the new state was made. */
+  private serve(state: PrivateState): void {
+    state.nextContent = Math.max(state.nextContent, this.state.nextContent);
+    if (state !== this.state) this.recovery.compareAgain();
+    this.journal.markBehind(state);
+  }
+
+  /** Resolves once the state is on disk. Rejects if the journal cannot be rewritten. */
+  async save(): Promise<void> {
+    if (this.journal.isBehind) await this.exclusively(() => this.commit([]));
+    await this.stable();
   }
 
   /** Rewrites the journal incrementally after a rebase, and starts compacting a long one. */
@@ -146,6 +188,16 @@ export class PrivateStore {
 
   object(id: ObjectId): PrivateObject | undefined {
     return this.recovery.object(this.state, id);
+  }
+
+  /** Returns the id under which the state has an object that the node knows as `id`. */
+  storedId(id: ObjectId): ObjectId {
+    return this.state.merged.get(id) ?? id;
+  }
+
+  /** The inverse of `storedId`. */
+  shownId(id: ObjectId): ObjectId {
+    return this.state.merged.size === 0 ? id : (this.state.objects.others.get(id)?.madeAs ?? id);
   }
 
   isDropped(id: ObjectId): boolean {
@@ -196,15 +248,20 @@ export class PrivateStore {
    * have accumulated.
    */
   async commit(changes: readonly Change[], maxWritten = writtenBatchSize): Promise<void> {
+    const { root, unrecordedSeries } = this;
+    const { start } = root.state;
+    const complete = hidesBase(root, changes) ? await runCooperatively(withOrigins(root, changes)) : changes;
+    const series =
+      start === undefined || unrecordedSeries === undefined ? [] : [{ start: { ...start, ...unrecordedSeries } }];
     const settled = this.state.written.size >= maxWritten ? writtenFiles(this.state) : [];
-    const recorded = [...this.unrecorded, ...settled, ...changes.map((change) => withPath(change, this.currentBase))];
+    const recorded = [...series, ...settled, ...complete.map((change) => withPath(change, this.currentBase))];
     try {
       await this.journal.append(recorded);
     } catch (error) {
       await this.discard(changes);
       throw ioError(error);
     }
-    this.unrecorded = [];
+    this.unrecordedSeries = undefined;
     for (const change of recorded) this.release(this.state.apply(change));
     this.journal.compactIfLong();
   }

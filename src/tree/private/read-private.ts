@@ -5,11 +5,14 @@ import { join } from 'node:path';
 import { runToCompletion } from '../../base/steps.ts';
 import type { Base } from '../base.ts';
 import { readCheckedJournal } from '../checked-journal.ts';
+import type { TagClient } from '../tags/tags.ts';
+import { adaptStored } from './adapt.ts';
 import { readChanges } from './changes.ts';
 import { Contents } from './contents.ts';
+import type { ImageHistory } from './infer-origins.ts';
 import { PrivateState } from './private-state.ts';
-import { rebase } from './rebase.ts';
 import { recoverFromContent } from './recovery.ts';
+import type { Root } from './root.ts';
 
 /** Returns the state and its last modification time, in milliseconds since the epoch. */
 export function readPrivate(directory: string): { readonly state: PrivateState; readonly changed: number } {
@@ -33,7 +36,10 @@ export function lastVersion(directory: string): string | undefined {
   return first?.find((change) => 'start' in change)?.start.version;
 }
 
-/** Reads the state, rebased onto `base`. */
-export function readPrivateOver(directory: string, base: Base): PrivateState {
-  return runToCompletion(rebase(readPrivate(directory).state, base));
+/** Reads the tree as the server would serve it over `base`. */
+export function readPrivateOver(directory: string, base: Base, client: TagClient, history: ImageHistory): Root {
+  const root = { state: readPrivate(directory).state, base, client, contents: join(directory, 'content') };
+  const { state, corrections } = runToCompletion(adaptStored(root, history));
+  state.applyAll(corrections);
+  return { ...root, state };
 }

@@ -4,19 +4,24 @@ import { type Base, basePath, firstPrivateId, lastPrivateNumber, resolveBasePath
 import { parseTaggedName } from '../tags/tags.ts';
 import type { Name, ObjectId } from '../tree.ts';
 import type { Change } from './changes.ts';
+import { originOf, plainDirectory } from './origins.ts';
 import { PrivateState } from './private-state.ts';
 import { copiedUp } from './reconcile.ts';
+import { isShadowed, type Root } from './root.ts';
+import type { Origin, PrivateObject } from './rows.ts';
 
 /**
  * Matches changed base objects by their recorded paths. One missing from the new base becomes private if the node wrote
- * data or entries to it; otherwise its changes are dropped. Returns `state` itself if no id changes.
+ * data or entries to it; otherwise its changes are dropped. Returns the state itself if no id changes. The `earlier`
+ * base gives owner and mode to the directories that become private only because they lead to such an object.
  */
-export function* rebase(state: PrivateState, base: Base): Steps<PrivateState> {
-  const rebaser = new Rebaser(state, base);
-  if (!(yield* rebaser.findIds())) return state;
+export function* rebase(root: Root, earlier?: Base): Steps<PrivateState> {
+  const rebaser = new Rebaser(root, earlier);
+  if (!(yield* rebaser.findIds())) return root.state;
   yield* rebaser.copyObjects();
   yield* rebaser.copyNames();
   yield* rebaser.placeObjects();
+  yield* rebaser.pruneOrphans();
   if (rebaser.to.nextCookie > lastPrivateNumber) rebaser.to.renewCookies();
   return rebaser.to;
 }
@@ -28,10 +33,26 @@ export function withPath(change: Change, base: Base): Change {
   return object === undefined ? change : { ...change, path: basePath(base, object) };
 }
 
+type Entry = Readonly<Record<'id' | 'cookie', number>>;
+
+/** Returns the last name of a stored path, without its tag. */
+function lastName(path: string): Name {
+  const stored = path.slice(path.lastIndexOf('/') + 1);
+  return parseTaggedName(stored)?.plain ?? stored;
+}
+
+/** A directory remembers which attributes are the node's, since it merges again if the base regains it. */
+function orphaned(object: PrivateObject): PrivateObject {
+  const overrides = object.kind === 'directory' ? { ...object.overrides } : undefined;
+  return { ...object, origin: undefined, madeAs: undefined, overrides };
+}
+
 class Rebaser {
   readonly to = new PrivateState();
   private readonly from: PrivateState;
+  private readonly root: Root;
   private readonly base: Base;
+  private readonly earlier: Base | undefined;
   /** Old id to new id; undefined if the object's changes are dropped. */
   private readonly ids = new Map<ObjectId, ObjectId | undefined>();
   /** Objects missing from the new base that become private, by old path. */
@@ -39,9 +60,12 @@ class Rebaser {
   /** New ids of base objects that the node renamed or linked. */
   private readonly named = new Set<ObjectId>();
 
-  constructor(from: PrivateState, base: Base) {
+  constructor(root: Root, earlier: Base | undefined) {
+    const from = root.state;
+    this.root = root;
     this.from = from;
-    this.base = base;
+    this.base = root.base;
+    this.earlier = earlier;
     this.to.start = from.start;
     this.to.series = from.series;
     this.to.nextContent = from.nextContent;
@@ -63,12 +87,14 @@ class Rebaser {
   private find(id: ObjectId, path: string): ObjectId | undefined {
     const object = this.from.objects.get(id);
     const existing = resolveBasePath(this.base, path);
-    if (object === undefined || existing?.kind === object.kind) return existing?.id;
-    return object.content === 'base' ? undefined : this.newOrphan(path);
+    if (object === undefined) return existing?.id;
+    // A new tagged version must not make the node's own data disappear.
+    const isHidden = existing !== undefined && object.origin !== undefined && isShadowed(this.root, existing);
+    if (existing?.kind === object.kind && !isHidden) return existing.id;
+    return object.content === 'base' ? undefined : this.newOrphan(path, object.madeAs);
   }
 
-  private newOrphan(path: string): ObjectId {
-    const id = this.to.ids.next(this.from.objects);
+  private newOrphan(path: string, id = this.to.ids.next(this.from.objects)): ObjectId {
     this.orphans.set(path, id);
     return id;
   }
@@ -88,9 +114,10 @@ class Rebaser {
     yield* forEach(this.from.dropped, (old) => this.applyRemapped(old, (drop) => ({ drop })));
     yield* forEach(this.from.objects.values(), (object) => {
       const parent = this.newId(object.parent) ?? object.parent;
-      this.applyRemapped(object.id, (id) => ({
-        put: id === object.id && parent === object.parent ? object : { ...object, id, parent },
-      }));
+      this.applyRemapped(object.id, (id) => {
+        if (id === object.id && parent === object.parent) return { put: object };
+        return { put: { ...(id >= firstPrivateId && id !== object.id ? orphaned(object) : object), id, parent } };
+      });
     });
     yield* forEach(this.from.written.keys(), (old) => this.applyRemapped(old, (written) => ({ written })));
   }
@@ -98,18 +125,19 @@ class Rebaser {
   *copyNames(): Steps {
     for (const [old, entries] of this.from.names) {
       yield* forEach(entries, ([name, entry]) => {
-        if (entry === 'whiteout') this.applyRemapped(old, (directory) => ({ whiteout: [directory, name] }));
-        else this.copyName(old, name, entry.id, entry.cookie);
+        const origin = entries.origins?.get(name);
+        if (entry === 'whiteout') this.applyRemapped(old, (directory) => ({ whiteout: [directory, name], origin }));
+        else this.copyName(old, name, entry, origin);
       });
       yield;
     }
   }
 
-  private copyName(oldDirectory: ObjectId, name: Name, old: ObjectId, cookie: number): void {
+  private copyName(oldDirectory: ObjectId, name: Name, { id: old, cookie }: Entry, origin: Origin | undefined): void {
     const directory = this.newId(oldDirectory);
     const id = this.newId(old);
     if (directory === undefined || id === undefined) return;
-    this.to.setName(directory, name, id, cookie);
+    this.to.apply({ name: [directory, name, id, cookie], origin });
     if (old < firstPrivateId) this.named.add(id);
   }
 
@@ -118,17 +146,33 @@ class Rebaser {
     return forEach(this.from.paths, ([old, path]) => {
       const id = this.newId(old);
       const object = id === undefined || this.named.has(id) ? undefined : this.to.objects.get(id);
-      if (object !== undefined)
-        this.to.set({ ...object, parent: this.base.object(object.id)?.parent ?? this.linkAtPath(path, object.id) });
+      if (object === undefined) return;
+      const copy = this.from.objects.get(old);
+      const origin = copy?.origin === undefined ? undefined : originOf(copy.origin, copy, copy.overrides);
+      this.to.set({
+        ...object,
+        parent: this.base.object(object.id)?.parent ?? this.linkAtPath(path, object.id, origin),
+      });
+    });
+  }
+
+  /** Removes the orphans in which the node has nothing of its own, such as a directory that it has emptied again. */
+  pruneOrphans(): Steps {
+    const deepestFirst = [...this.orphans].sort(([one], [other]) => other.length - one.length);
+    return forEach(deepestFirst, ([path, id]) => {
+      const object = this.to.objects.others.get(id);
+      const isOwn = this.named.has(id) || this.from.merged.has(id) || (this.to.names.get(id)?.runs.length ?? 0) > 0;
+      if (object === undefined || isOwn) return;
+      const entry = this.to.names.get(object.parent)?.get(lastName(path));
+      if (entry !== 'whiteout' && entry?.id === id) this.to.apply({ unname: [object.parent, lastName(path)] });
+      this.to.apply({ drop: id });
     });
   }
 
   /** Links an object at a stored path, under its untagged name. Returns the parent directory. */
-  private linkAtPath(path: string, id: ObjectId): ObjectId {
-    const slash = path.lastIndexOf('/');
-    const directory = this.directoryAt(path.slice(0, Math.max(0, slash)));
-    const stored = path.slice(slash + 1);
-    this.to.setName(directory, parseTaggedName(stored)?.plain ?? stored, id, this.to.nextCookie);
+  private linkAtPath(path: string, id: ObjectId, origin?: Origin): ObjectId {
+    const directory = this.directoryAt(path.slice(0, Math.max(0, path.lastIndexOf('/'))));
+    this.to.apply({ name: [directory, lastName(path), id, this.to.nextCookie], origin });
     return directory;
   }
 
@@ -145,11 +189,14 @@ class Rebaser {
     }
     const id = this.newOrphan(path);
     const time = this.base.object(this.base.root)?.mtime ?? { seconds: 0, nanoseconds: 0 };
+    const before = this.earlier && resolveBasePath(this.earlier, path);
+    const { mode, uid, gid } = before?.kind === 'directory' ? before : plainDirectory;
     const common = {
-      mode: 0o755,
+      mode,
       links: 2,
-      uid: 0,
-      gid: 0,
+      uid,
+      gid,
+      overrides: {},
       size: 4096,
       device: undefined,
       atime: time,

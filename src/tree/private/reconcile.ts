@@ -6,6 +6,7 @@ import type { TagClient } from '../tags/tags.ts';
 import { isSameTime, nextTime } from '../timestamp.ts';
 import type { Name, ObjectId } from '../tree.ts';
 import type { Change } from './changes.ts';
+import { withBasePermissions } from './origins.ts';
 import type { PrivateState } from './private-state.ts';
 import type { PrivateObject } from './rows.ts';
 
@@ -72,7 +73,8 @@ function withLinks(
   isDropped: boolean,
 ): readonly Change[] {
   if (known !== undefined) {
-    const object = refreshed(known, below);
+    const followed = below === undefined ? known : withBasePermissions(known, below);
+    const object = refreshed(followed === known ? known : { ...followed, ctime: nextTime(known.ctime) }, below);
     return object === known && links === known.links ? [] : [{ put: { ...object, links } }];
   }
   // An object that is the same as in the base needs no private copy.
@@ -114,20 +116,25 @@ function* countNames(
   return { names, subdirectories };
 }
 
+/** Two versions of an image can give different files the same time. */
+function isCurrent(object: PrivateObject, below: BaseObject): boolean {
+  if (object.below === undefined || !isSameTime(object.below, below.ctime)) return false;
+  return typeof object.content === 'number' || (object.size === below.size && object.target === below.target);
+}
+
 /**
- * Updates the attributes that the node has not overridden from the base. Bumps a directory's mtime so that clients
- * notice changed entries.
+ * Updates sizes, times and symlinks from the base. Bumps a directory's mtime so that clients notice changed entries.
  */
 function refreshed(object: PrivateObject, below: BaseObject | undefined): PrivateObject {
   // A copy that was never written to has the base's times, and may have other content than a new version with the same
   // times. A boot pack tells them apart by the ctime.
   if (below !== undefined && typeof object.content === 'number' && isSameTime(object.ctime, below.ctime))
     return { ...object, below: below.ctime, ctime: nextTime(object.ctime) };
-  if (below === undefined || (object.below !== undefined && isSameTime(object.below, below.ctime))) return object;
+  if (below === undefined || isCurrent(object, below)) return object;
   const common = { ...object, below: below.ctime, ctime: nextTime(object.ctime) };
   switch (object.kind) {
     case 'directory':
-      return { ...common, mtime: nextTime(object.mtime) };
+      return { ...common, size: below.size, mtime: nextTime(object.mtime) };
     case 'file':
       return object.content === 'base'
         ? { ...common, size: below.size, mtime: below.mtime }

@@ -13,7 +13,7 @@ import type { UnusedContents } from './unused-contents.ts';
 /** Checks most files lazily, so that opening a tree does not stat a million inodes. */
 export class Recovery {
   private readonly contents: Contents;
-  private readonly compared = new NumberMap<true>();
+  private compared = new NumberMap<true>();
   /** Lower content numbers predate this session. */
   private firstNew = 0;
 
@@ -42,6 +42,11 @@ export class Recovery {
         yield;
       }
     }
+  }
+
+  /** Call when the state is replaced by a copy, which may lack recent corrections. */
+  compareAgain(): void {
+    this.compared = new NumberMap();
   }
 
   /** Content from an earlier process may have unsynced data. */

@@ -1,6 +1,20 @@
 // Encodes node-created files as numeric rows, which are much smaller than objects and faster to replay.
 import { firstPrivateId } from '../base.ts';
+import type { Digest } from '../digest.ts';
 import type { Attributes, ObjectId, Timestamp } from '../tree.ts';
+
+export const permissionKeys = ['mode', 'uid', 'gid'] as const;
+
+/** The base's values of the attributes that the node has set, as they were at that time. */
+export type Overrides = { [Key in (typeof permissionKeys)[number]]?: number };
+
+/** Stands in `Overrides` for a value that was not recorded. */
+export const unknownValue = -1;
+
+/** What the base had under a name when the node removed or replaced it. */
+export interface Origin extends Readonly<Overrides> {
+  readonly digest: Digest;
+}
 
 /** An object created by the node, or copied up from the base with its id unchanged. */
 export interface PrivateObject extends Attributes {
@@ -11,6 +25,12 @@ export interface PrivateObject extends Attributes {
   readonly content: 'base' | number | undefined;
   /** The base object's ctime at the last comparison, to detect changes in the base. */
   readonly below?: Timestamp | undefined;
+  /** The digest of the base's file when its data was copied up. */
+  readonly origin?: Digest | undefined;
+  /** The other attributes follow the base. A private directory has this field only if it stems from the base. */
+  readonly overrides?: Overrides | undefined;
+  /** The private id that a directory had until it merged with the base's. The node still knows it by that id. */
+  readonly madeAs?: ObjectId | undefined;
 }
 
 export type OwnFile = PrivateObject & { readonly content: number };

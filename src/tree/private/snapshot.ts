@@ -1,7 +1,8 @@
 // Serializes a private tree's state for journal compaction.
+import type { Steps } from '../../base/steps.ts';
 import type { ObjectId } from '../tree.ts';
 import type { Change } from './changes.ts';
-import type { PrivateState } from './private-state.ts';
+import { PrivateState } from './private-state.ts';
 import type { PrivateObject } from './rows.ts';
 import { fileColumns, isOwnFile, toDeltas, writeRow } from './rows.ts';
 
@@ -20,7 +21,24 @@ export function* snapshot(state: PrivateState): Iterable<readonly Change[]> {
     for (const name of entries.whiteouts) yield [{ whiteout: [directory, name] }];
     for (const { names, ids, cookies } of [...entries.runs])
       yield [{ names: [directory, [...names], toDeltas(ids, 1), toDeltas(cookies, 1)] }];
+    for (const [name, origin] of entries.origins ?? []) {
+      const entry = entries.get(name);
+      if (entry === 'whiteout') yield [{ whiteout: [directory, name], origin }];
+      else if (entry !== undefined) yield [{ name: [directory, name, entry.id, entry.cookie], origin }];
+    }
   }
+}
+
+/** Copies a state that does not change meanwhile. */
+export function* copyOf(state: PrivateState): Steps<PrivateState> {
+  const copy = new PrivateState();
+  for (const changes of snapshot(state)) {
+    copy.applyAll(changes);
+    yield;
+  }
+  copy.nextContent = state.nextContent;
+  copy.nextCookie = state.nextCookie;
+  return copy;
 }
 
 /** Written files journaled together. Limits the work on close and in crash recovery. */

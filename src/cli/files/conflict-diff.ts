@@ -1,0 +1,87 @@
+// Shows how a node's version of a path in conflict differs from the image's, for `farm private conflicts --diff`.
+
+import { printable } from '../../base/printable.ts';
+import { runToCompletion } from '../../base/steps.ts';
+import type { BaseObject, Content } from '../../tree/base.ts';
+import { baseAt, contentOf, entriesOf, idAt, objectOf, type Root } from '../../tree/private/root.ts';
+import type { PrivateObject } from '../../tree/private/rows.ts';
+import { readingText } from '../../tree/text-content.ts';
+import type { TreeConflict } from '../../tree/updates/conflicts.ts';
+import { decodedPath, table } from '../text.ts';
+import { unifiedDiff } from './overlay-content.ts';
+
+/** The time of a diff grows with the square of the lines that differ. */
+const maxDiffBytes = 256 * 1024;
+const dpkgStatus = '/var/lib/dpkg/status';
+
+/** One side of a comparison. */
+interface Version {
+  readonly object: PrivateObject | BaseObject;
+  readonly content: Content | undefined;
+  readonly names: () => readonly string[];
+}
+
+function versionsAt(root: Root, path: string): readonly [image: Version | undefined, node: Version | undefined] {
+  const below = baseAt(root, path);
+  const id = idAt(root, path);
+  const own = id === undefined ? undefined : objectOf(root, id);
+  const namesBelow = () => [...(below?.directory?.visible(root.client, 0) ?? [])].map(({ name }) => name);
+  return [
+    below && { object: below, content: below.content, names: namesBelow },
+    own && {
+      object: own,
+      content: contentOf(root, own.id),
+      names: () => entriesOf(root, own.id).map(([name]) => name),
+    },
+  ];
+}
+
+/** The result is safe to print. */
+export function conflictDiff(root: Root, conflict: TreeConflict): string {
+  const text = conflict.node === 'packages' ? packagesDiff(root, conflict) : pathDiff(root, conflict);
+  return text.replace(/[^\n\t]+/g, printable);
+}
+
+function pathDiff(root: Root, { path, node }: TreeConflict): string {
+  const [image, own] = versionsAt(root, path);
+  const [was, is] = [image, own].map((version) => version && summary(version));
+  const heading =
+    was === is || was === undefined || is === undefined ? '' : `in the image: ${was}\non the node:  ${is}\n`;
+  if ((node === 'owner' || node === 'mode') && own?.object.kind === 'directory') return heading;
+  if ([image, own].some((version) => (version?.object.size ?? 0) > maxDiffBytes))
+    return `${heading}too large to show: ${image?.object.size ?? 0} bytes in the image, ${own?.object.size ?? 0} on the node\n`;
+  const [before, after] = [image, own].map((version) => version && Buffer.from(textOf(version), 'latin1'));
+  return heading + unifiedDiff(decodedPath(path), before, after, 'in the image', 'on the node');
+}
+
+function summary({ object: { kind, mode, uid, gid } }: Version): string {
+  return `${kind}, mode ${mode.toString(8)}, owner ${uid}:${gid}`;
+}
+
+function textOf({ object, content, names }: Version): string {
+  if (object.kind === 'symlink') return `-> ${object.target}\n`;
+  if (object.kind !== 'directory') return runToCompletion(readingText(content, object.size));
+  return [...names()].sort().join('\n').concat('\n');
+}
+
+function packagesDiff(root: Root, { parts }: TreeConflict): string {
+  const [image, own] = versionsAt(root, dpkgStatus).map((version) => packageVersions(version && textOf(version)));
+  const rows = [...new Set([...(image?.keys() ?? []), ...(own?.keys() ?? [])])]
+    .sort()
+    .map((name) => [name, image?.get(name) ?? '-', own?.get(name) ?? '-'])
+    .filter(([, before, after]) => before !== after);
+  if (rows.length > 0) return table([['PACKAGE', 'IN THE IMAGE', 'ON THE NODE'], ...rows]);
+  return parts.map(({ edit }) => `${decodedPath(edit.path)}\n`).join('');
+}
+
+/** Reads the installed packages from dpkg's status file (deb822(5)). */
+function packageVersions(status = ''): ReadonlyMap<string, string> {
+  const versions = new Map<string, string>();
+  for (const stanza of status.split(/\n{2,}/)) {
+    const field = (name: string) => new RegExp(`^${name}: (.*)`, 'm').exec(stanza)?.[1];
+    const name = field('Package');
+    if (name === undefined || /(config-files|not-installed)$/.test(field('Status') ?? '')) continue;
+    versions.set(field('Architecture') === 'i386' ? `${name}:i386` : name, field('Version') ?? '');
+  }
+  return versions;
+}

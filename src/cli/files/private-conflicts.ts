@@ -1,0 +1,216 @@
+// farm private conflicts, revert and keep: shows and ends the conflicts between nodes' own files and updates.
+
+import { Command } from 'commander';
+import { systemClock } from '../../base/clock.ts';
+import { errorMessage, FarmError } from '../../base/errors.ts';
+import { silentLog } from '../../base/log.ts';
+import { printable } from '../../base/printable.ts';
+import type { Node } from '../../farm/config/farm.ts';
+import { foldNames } from '../../farm/config/host-range.ts';
+import { type Conflict, conflictsInRoot } from '../../farm/conflicts/tree-conflicts.ts';
+import { parseControlResponse } from '../../farm/edit/control-client.ts';
+import { Images } from '../../farm/images/images.ts';
+import { LiveFarm } from '../../farm/published/live.ts';
+import {
+  changeClosedTree,
+  isAmong,
+  readTreeOutcome,
+  type TreeContext,
+  type TreeOutcome,
+  type TreeRequest,
+  treeRequestPath,
+  withRefusal,
+} from '../../farm/roots/end-conflicts.ts';
+import { runOnServerOrLocally } from '../../farm/roots/server-lock.ts';
+import { selectNodes } from '../../farm/select-nodes.ts';
+import { type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
+import { farmDirectory } from '../options.ts';
+import { builtinOverlays } from '../package.ts';
+import { programFiles } from '../program-files.ts';
+import { type JsonOption, report } from '../report.ts';
+import { decodedPath, table } from '../text.ts';
+import { conflictDiff } from './conflict-diff.ts';
+
+const wordsArgument = `${nodesArgument}; and paths on them, which begin with a slash`;
+/** The text of `revert` and `keep` names this many paths for a node. */
+const maxListedPaths = 20;
+
+interface ListOptions extends ExcludeOption, JsonOption {
+  readonly diff?: boolean;
+}
+
+interface EndOptions extends ExcludeOption, JsonOption {
+  readonly conflicts?: boolean;
+}
+
+export function conflictCommands(): readonly Command[] {
+  const conflicts = withExclude(
+    new Command('conflicts').description("list the nodes' own files that hide a later change of the image or overlays"),
+  )
+    .argument('[nodes-and-paths...]', `${wordsArgument} (default: all)`)
+    .option('--diff', "show how the nodes' versions differ from the image's")
+    .option('--json', 'output as JSON')
+    .action((words: readonly string[], options: ListOptions, command: Command) =>
+      showConflicts(openFarm(farmDirectory(command)), words, options),
+    );
+  const ending = (action: TreeRequest['action'], description: string, ofConflicts: string) =>
+    withExclude(new Command(action).description(description))
+      .argument('<nodes-and-paths...>', wordsArgument)
+      .option('--conflicts', ofConflicts)
+      .option('--json', 'output as JSON')
+      .action((words: readonly string[], options: EndOptions, command: Command) =>
+        endConflicts(openFarm(farmDirectory(command)), action, words, options),
+      );
+  return [
+    conflicts,
+    ending(
+      'revert',
+      "return paths to the image's version; the nodes keep theirs in /.farm-discarded",
+      'revert only what is in conflict, at the given paths or anywhere',
+    ),
+    ending(
+      'keep',
+      "end conflicts in favour of the nodes' versions, until the image changes them again",
+      'keep all that is in conflict, if no path is given',
+    ),
+  ];
+}
+
+function openFarm(directory: string): TreeContext {
+  const live = new LiveFarm({ directory, builtinOverlays, programFiles: programFiles(), log: silentLog });
+  const { farm, overlay } = live.published;
+  return { farm, images: new Images(directory, overlay), clock: systemClock };
+}
+
+function splitWords(words: readonly string[]): Readonly<Record<'names' | 'paths', readonly string[]>> {
+  const path = words.find((word) => word.includes('/') && !word.startsWith('/'));
+  if (path !== undefined)
+    throw new FarmError(
+      'private.usage',
+      `${printable(path)} is neither a node nor an absolute path`,
+      'begin a path with a slash',
+    );
+  return {
+    names: words.filter((word) => !word.startsWith('/')),
+    paths: words.filter((word) => word.startsWith('/')).map((word) => Buffer.from(word).toString('latin1')),
+  };
+}
+
+/** Names a node that fails, and lets the command go on with the others. */
+function reportFailure(node: Node, message: string, hint: string | undefined): void {
+  process.stderr.write(`farm: ${node.name}: ${message}\n${hint === undefined ? '' : `  ${hint}\n`}`);
+  process.exitCode = 2;
+}
+
+interface ConflictRow extends Conflict {
+  readonly nodes: string[];
+  readonly diff?: string;
+}
+
+function showConflicts({ farm, images }: TreeContext, words: readonly string[], options: ListOptions): void {
+  const { names, paths } = splitWords(words);
+  const rows = new Map<string, ConflictRow>();
+  for (const node of selectNodes(farm, names.length === 0 ? ['all'] : names, options.exclude)) {
+    try {
+      const found = conflictsInRoot(farm, node, images);
+      if (found === undefined) continue;
+      for (const conflict of found.conflicts) {
+        if (paths.length > 0 && !isAmong(paths, conflict, found.root)) continue;
+        const diff = options.diff === true ? { diff: conflictDiff(found.root, conflict) } : {};
+        const row = { path: decodedPath(conflict.path), node: conflict.node, image: conflict.image, ...diff };
+        const key = JSON.stringify(row);
+        const known = rows.get(key) ?? { ...row, nodes: [] };
+        known.nodes.push(node.name);
+        rows.set(key, known);
+      }
+    } catch (error) {
+      reportFailure(
+        node,
+        errorMessage(error),
+        error instanceof FarmError ? error.hint : 'check the disk, and run farm as root',
+      );
+    }
+  }
+  const sorted = [...rows.values()].sort((one, other) => (one.path < other.path ? -1 : one.path > other.path ? 1 : 0));
+  report(options, sorted, conflictsText);
+}
+
+const nodeWords: Readonly<Record<Conflict['node'], string>> = {
+  changed: 'changed',
+  added: 'added',
+  removed: 'removed',
+  owner: 'another owner',
+  mode: 'another mode',
+  packages: 'other packages',
+};
+
+function conflictsText(rows: readonly ConflictRow[]): string {
+  if (rows.length === 0) return process.exitCode === 2 ? '' : 'No conflicts.\n';
+  const cells = rows.map(({ nodes, path, node, image }) => [foldNames(nodes), printable(path), nodeWords[node], image]);
+  const diffs = rows.flatMap(({ nodes, path, diff }) =>
+    diff === undefined ? [] : [`\n${foldNames(nodes)}: ${printable(path)}\n${diff}`],
+  );
+  return [table([['NODES', 'PATH', 'ON THE NODE', 'IN THE IMAGE'], ...cells]), ...diffs].join('');
+}
+
+async function endConflicts(
+  context: TreeContext,
+  action: TreeRequest['action'],
+  words: readonly string[],
+  options: EndOptions,
+): Promise<void> {
+  const { names, paths } = splitWords(words);
+  const onlyConflicts = options.conflicts === true;
+  if (names.length === 0 || (paths.length === 0 && !onlyConflicts))
+    throw new FarmError(
+      'private.usage',
+      names.length === 0 ? 'no node is given' : 'no path is given',
+      `for example: farm private ${action} n1 /etc/motd, or: farm private ${action} all --conflicts`,
+    );
+  const results: NodeOutcome[] = [];
+  for (const node of selectNodes(context.farm, names, options.exclude)) {
+    const request = { node: node.name, action, paths: paths.length === 0 ? ['/'] : paths, onlyConflicts };
+    const outcome = await withRefusal(() => submit(context, request));
+    if (outcome.refusal !== undefined) reportFailure(node, outcome.refusal, outcome.hint);
+    else results.push({ node: node.name, paths: outcome.paths.map(decodedPath), keptIn: outcome.keptIn });
+  }
+  report(options, results, () => outcomesText(action, results));
+}
+
+async function submit(context: TreeContext, request: TreeRequest): Promise<TreeOutcome> {
+  const answer = await runOnServerOrLocally(
+    context.farm.directory,
+    {
+      path: treeRequestPath,
+      body: JSON.stringify(request),
+      runLocally: async () => JSON.stringify(await changeClosedTree(context, request)),
+      busyMessage: 'a private tree is being changed',
+    },
+    context.clock,
+  );
+  return parseControlResponse({ status: 200, text: answer }, readTreeOutcome);
+}
+
+interface NodeOutcome {
+  readonly node: string;
+  readonly paths: readonly string[];
+  readonly keptIn: string | undefined;
+}
+
+function outcomesText(action: TreeRequest['action'], results: readonly NodeOutcome[]): string {
+  const byText = new Map<string, string[]>();
+  for (const result of results) {
+    const text = outcomeText(action, result);
+    byText.set(text, [...(byText.get(text) ?? []), result.node]);
+  }
+  return [...byText].map(([text, nodes]) => `${foldNames(nodes)}: ${text}\n`).join('');
+}
+
+function outcomeText(action: TreeRequest['action'], { paths, keptIn }: NodeOutcome): string {
+  if (paths.length === 0) return action === 'keep' ? 'no such conflict' : 'nothing to revert';
+  const count = paths.length === 1 ? '1 path' : `${paths.length} paths`;
+  const where = keptIn === undefined ? '' : `; the node has its own versions in ${keptIn}`;
+  const more = paths.length > maxListedPaths ? [`and ${paths.length - maxListedPaths} more; --json lists all`] : [];
+  const lines = [...paths.slice(0, maxListedPaths).map(printable), ...more].map((line) => `\n  ${line}`);
+  return `${action === 'keep' ? 'kept' : 'reverted'} ${count}${where}${lines.join('')}`;
+}

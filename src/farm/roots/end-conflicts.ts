@@ -1,0 +1,140 @@
+// Carries out `farm private revert` and `keep`: in the NFS process that has the tree, or in the command if none runs.
+import type { Clock } from '../../base/clock.ts';
+import { errorMessage, FarmError } from '../../base/errors.ts';
+import { flag, text } from '../../base/fields.ts';
+import { enumOf, listOf, objectSchema, optional } from '../../base/schema.ts';
+import { runCooperatively } from '../../base/steps.ts';
+import { PrivateStore } from '../../tree/private/private-store.ts';
+import { lastVersion } from '../../tree/private/read-private.ts';
+import { isAtOrBelow, type Root, realPath } from '../../tree/private/root.ts';
+import type { TreeConflict } from '../../tree/updates/conflicts.ts';
+import { type ConflictChoice, keepConflicts, revertConflicts, revertPaths } from '../../tree/updates/revert.ts';
+import { privateDirectory } from '../config/directory.ts';
+import { type Farm, type Node, tagClient } from '../config/farm.ts';
+import { imageHistory } from '../images/image-history.ts';
+import type { Images, ImageVersion } from '../images/images.ts';
+import { isHeld } from './backup-hold.ts';
+import { outlastsBoot } from './settle-tree.ts';
+
+/** Path on the control socket: a POST of a `TreeRequest`, which is answered with a `TreeOutcome`. */
+export const treeRequestPath = '/private/change';
+
+const all = Number.POSITIVE_INFINITY;
+
+/** Paths are byte strings. */
+export const readTreeRequest = objectSchema({
+  node: text,
+  action: enumOf(['revert', 'keep']),
+  paths: listOf(all, text),
+  onlyConflicts: flag,
+});
+export type TreeRequest = ReturnType<typeof readTreeRequest>;
+
+export const readTreeOutcome = objectSchema({
+  paths: listOf(all, text),
+  /** The directory in the node's root that has what was discarded. */
+  keptIn: optional(text),
+  /** Why nothing was done. */
+  refusal: optional(text),
+  hint: optional(text),
+});
+export type TreeOutcome = ReturnType<typeof readTreeOutcome>;
+
+export interface TreeContext {
+  readonly farm: Farm;
+  readonly images: Images;
+  readonly clock: Clock;
+}
+
+/** Returns true if a conflict, or one of its parts, is at or below one of `paths`. */
+export function isAmong(paths: readonly string[], { path, parts }: TreeConflict, root: Root): boolean {
+  const tops = paths.map((each) => realPath(root, each));
+  return tops.some((top) => isAtOrBelow(path, top) || parts.some(({ edit }) => isAtOrBelow(edit.path, top)));
+}
+
+/** Returns the version over which a node's tree is changed; undefined if it has no tree. Throws `image.missing`. */
+export function versionOfTree({ farm, images }: TreeContext, node: Node): ImageVersion | undefined {
+  const booted = lastVersion(privateDirectory(farm.directory, node.name));
+  return booted === undefined || images.base(booted) !== undefined ? booted : nextBase(images, node).version;
+}
+
+function nextBase(images: Images, { name, profile }: Node): ConflictChoice['next'] {
+  const version = images.current(profile.image);
+  const base = version === undefined ? undefined : images.base(version);
+  if (base !== undefined) return base;
+  throw new FarmError(
+    'image.missing',
+    `image ${profile.image} of ${name} is not there`,
+    `build it: farm image build ${profile.image}`,
+  );
+}
+
+export function requireNode({ nodes }: Farm, name: string): Node {
+  const node = nodes.find((each) => each.name === name);
+  if (node === undefined)
+    throw new FarmError('node.unknown', `there is no node ${name}`, 'farm status lists the nodes');
+  return node;
+}
+
+/** Turns a `FarmError` into an outcome, so that its hint reaches the command from another process. */
+export async function withRefusal(work: () => Promise<TreeOutcome>): Promise<TreeOutcome> {
+  try {
+    return await work();
+  } catch (error) {
+    if (!(error instanceof FarmError)) throw error;
+    return { paths: [], refusal: error.message, hint: error.hint };
+  }
+}
+
+/** Resolves once the result is on disk. Throws `private.hidden`, `private.unsaved` and `image.missing`. */
+export async function changeOpenTree(
+  context: TreeContext,
+  store: PrivateStore,
+  request: TreeRequest,
+): Promise<TreeOutcome> {
+  const outcome = await carryOut(context, store, request);
+  await store.save().catch((error: unknown) => {
+    throw new FarmError(
+      'private.unsaved',
+      `the private tree of ${request.node} could not be saved: ${errorMessage(error)}`,
+      'make room on the disk of state/private, or repair it, and repeat the command',
+      error,
+    );
+  });
+  return outcome;
+}
+
+async function carryOut(
+  { farm, images, clock }: TreeContext,
+  store: PrivateStore,
+  request: TreeRequest,
+): Promise<TreeOutcome> {
+  const { action, paths, onlyConflicts } = request;
+  if (action === 'revert' && !onlyConflicts) return revertPaths(store, paths, clock.now());
+  const node = requireNode(farm, request.node);
+  const choice: ConflictChoice = {
+    next: nextBase(images, node),
+    history: imageHistory(farm.directory, images),
+    isChosen: (conflict, root) => isAmong(paths, conflict, root) && outlastsBoot(conflict, root, node),
+  };
+  return action === 'revert'
+    ? revertConflicts(store, choice, clock.now())
+    : { paths: await keepConflicts(store, choice, clock.now()) };
+}
+
+/** The caller must make sure that no NFS process runs. */
+export async function changeClosedTree(context: TreeContext, request: TreeRequest): Promise<TreeOutcome> {
+  const { farm, images } = context;
+  const node = requireNode(farm, request.node);
+  const version = versionOfTree(context, node);
+  const base = version === undefined ? undefined : images.base(version);
+  if (base === undefined) return { paths: [] };
+  if (isHeld(farm.directory))
+    throw new FarmError('private.refused', 'a backup is reading the private trees', 'try again when it has ended');
+  const directory = privateDirectory(farm.directory, node.name);
+  const history = imageHistory(farm.directory, images);
+  const store = await runCooperatively(
+    PrivateStore.opening(directory, base, tagClient(farm, node), undefined, history),
+  );
+  return changeOpenTree(context, store, request).finally(() => store.close());
+}

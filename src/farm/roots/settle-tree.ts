@@ -1,0 +1,44 @@
+// Brings a node's private tree in line with its image and farm.yaml, at the moments when those may have changed.
+import type { Clock } from '../../base/clock.ts';
+import { errorMessage } from '../../base/errors.ts';
+import type { Log } from '../../base/log.ts';
+import type { LayeredTree } from '../../tree/private/layered-tree.ts';
+import type { PrivateStore } from '../../tree/private/private-store.ts';
+import { isAtOrBelow, type Root } from '../../tree/private/root.ts';
+import { dropCopies, forgetChanges, keptPaths } from '../../tree/updates/boot.ts';
+import type { TreeConflict } from '../../tree/updates/conflicts.ts';
+import type { Node } from '../config/farm.ts';
+
+export interface OpenTree {
+  readonly node: Node;
+  readonly store: PrivateStore;
+  readonly tree: LayeredTree;
+}
+
+/** The agent's records, and the notices that users have not read yet. */
+const alwaysKept = '/var/lib/farm';
+
+function exceptions({ profile: { forget } }: Node): readonly string[] | undefined {
+  return forget && [alwaysKept, ...forget.except.map((path) => Buffer.from(path).toString('latin1'))];
+}
+
+/** Never rejects: the node must boot even if the server's disk is full or failing. */
+export async function settleAtBoot({ node, store, tree }: OpenTree, clock: Clock, log: Log): Promise<void> {
+  try {
+    // The node is booting, so its unlinked files are no longer open.
+    await store.leftOpen.removeFrom(tree);
+    const keptIn = await forgetChanges(store, exceptions(node), clock.now());
+    if (keptIn !== undefined) log('info', 'private.set-aside', { node: node.name, directory: keptIn });
+    await dropCopies(store, clock.now());
+  } catch (error) {
+    const remedy = `check the disk of state/private, and restart ${node.name}`;
+    log('error', 'private.unsettled', { node: node.name, error: errorMessage(error), remedy });
+  }
+}
+
+/** Returns false for a conflict that the node's next boot ends. */
+export function outlastsBoot({ parts }: TreeConflict, root: Root, node: Node): boolean {
+  const except = exceptions(node);
+  const kept = except && keptPaths(root, except);
+  return parts.some(({ edit }) => kept?.some((top) => isAtOrBelow(edit.path, top)) ?? true);
+}

@@ -1,0 +1,47 @@
+// Keeps a node's files with their system accounts when /etc/passwd or /etc/group gives those other ids.
+
+import { forEach, type Steps } from '../../base/steps.ts';
+import { firstPrivateId } from '../base.ts';
+import { readingText } from '../text-content.ts';
+import { nextTime } from '../timestamp.ts';
+import { contentOf, idAt, objectOf, type Root } from './root.ts';
+import type { PrivateObject } from './rows.ts';
+
+const accountFiles = { uid: '/etc/passwd', gid: '/etc/group' } as const;
+/** Higher ids may belong to the users of farm.yaml or LDAP, which are in neither file. */
+const lastSystemId = 999;
+
+/** Renumbers the objects of `after`, whose state is not being served. Returns true if any has changed. */
+export function* renumber(before: Root, after: Root): Steps<boolean> {
+  const { state } = after;
+  if (state.objects.size === 0) return false;
+  let hasChanged = false;
+  for (const key of ['uid', 'gid'] as const) {
+    const ids = changedIds(yield* systemIds(before, accountFiles[key]), yield* systemIds(after, accountFiles[key]));
+    if (ids.size === 0) continue;
+    const isOwn = ({ id, overrides }: PrivateObject) => id >= firstPrivateId || overrides?.[key] !== undefined;
+    yield* forEach(state.objects.values(), (object) => {
+      const id = ids.get(object[key]);
+      if (id === undefined || !isOwn(object)) return;
+      state.set({ ...object, [key]: id, ctime: nextTime(object.ctime) });
+      hasChanged = true;
+    });
+  }
+  return hasChanged;
+}
+
+function changedIds(before: ReadonlyMap<string, number>, after: ReadonlyMap<string, number>): Map<number, number> {
+  const ids = new Map<number, number>();
+  // Of several names for one id, the first counts, as in getpwuid(3).
+  for (const [name, id] of before) if (!ids.has(id)) ids.set(id, after.get(name) ?? id);
+  return new Map([...ids].filter(([old, id]) => old !== id));
+}
+
+function* systemIds(root: Root, path: string): Steps<ReadonlyMap<string, number>> {
+  const file = idAt(root, path);
+  const text = file === undefined ? '' : yield* readingText(contentOf(root, file), objectOf(root, file)?.size);
+  const accounts = [...text.matchAll(/^([^:\n]+):[^:\n]*:(\d+):/gm)].map(
+    ([, name = '', id]) => [name, Number(id)] as const,
+  );
+  return new Map(accounts.filter(([, id]) => id > 0 && id <= lastSystemId));
+}

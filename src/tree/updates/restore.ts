@@ -1,0 +1,234 @@
+// Returns paths of a draft to the base's version, and keeps or deletes what the node had there.
+import type { Steps } from '../../base/steps.ts';
+import { type BaseObject, firstPrivateId } from '../base.ts';
+import { isDirectoryDigest } from '../digest.ts';
+import { type Edit, isInPlace, walkEdits } from '../private/edits.ts';
+import { withPath } from '../private/rebase.ts';
+import { baseEntry, entriesOf, entryOf, partsOf } from '../private/root.ts';
+import { permissionKeys } from '../private/rows.ts';
+import type { ObjectId } from '../tree.ts';
+import type { Draft } from './draft.ts';
+
+/** The directory in a node's root that has a subdirectory for each time that something was discarded. */
+const discardedName = '.farm-discarded';
+
+export function isDiscardedPath(path: string): boolean {
+  return path.startsWith(`/${discardedName}`);
+}
+
+/**
+ * What becomes of an edit. A directory of the base is only reset, and its contents are chosen one by one.
+ * - `discard` and `delete` restore the base's version; the first keeps the node's.
+ * - `permissions` restores only owner and mode.
+ * - `open` lets a directory of the node show the base's entries again, and goes on inside it.
+ * - `prune` goes on inside a directory of the node, and removes it if it ends up empty.
+ * - `inside` goes on inside a directory, and `skip` does not.
+ */
+export type Fate = 'discard' | 'delete' | 'permissions' | 'open' | 'prune' | 'inside' | 'skip';
+
+export interface Restored {
+  /** The paths that were changed. A directory that the node made stands for its contents. */
+  readonly paths: readonly string[];
+  /** Where the node finds what was discarded; undefined if it had no data of its own there. */
+  readonly keptIn: string | undefined;
+}
+
+export function* restore(draft: Draft, choose: (edit: Edit) => Fate): Steps<Restored> {
+  const chosen: (readonly [Edit, Fate])[] = [];
+  yield* walkEdits(draft, (edit) => {
+    const fate = choose(edit);
+    if (fate !== 'skip' && fate !== 'inside') chosen.push([edit, fate]);
+    return fate !== 'skip' && (isInPlace(edit) || (fate !== 'discard' && fate !== 'delete'));
+  });
+  const restorer = new Restorer(draft);
+  // Contents come before their directory, which may be empty by then.
+  for (const [edit, fate] of chosen.reverse()) {
+    yield* restorer.apply(edit, fate);
+    yield;
+  }
+  return yield* restorer.finish();
+}
+
+class Restorer {
+  private readonly draft: Draft;
+  private readonly paths: string[] = [];
+  /** Objects of the base that must end up unchanged, in their own places. */
+  private readonly restored = new Set<ObjectId>();
+  /** The private objects that take over what the node made of those. */
+  private readonly successors = new Map<ObjectId, ObjectId>();
+  private discarded: { readonly id: ObjectId; readonly path: string } | undefined;
+  /** Holds what is deleted, until the base's objects have been taken out of it. */
+  private trash: ObjectId | undefined;
+
+  constructor(draft: Draft) {
+    this.draft = draft;
+  }
+
+  *apply(edit: Edit, fate: Fate): Steps {
+    const { draft } = this;
+    const { id, directory, name, below } = edit;
+    if (fate === 'permissions' || (isInPlace(edit) && edit.below.kind === 'directory'))
+      return this.resetPermissions(edit, fate !== 'permissions' && fate !== 'prune');
+    if (fate === 'open') return yield* this.open(edit);
+    if (fate === 'prune' && id !== undefined && entriesOf(draft, id).length > 0) return;
+    const hasData = !isInPlace(edit) || typeof draft.state.objects.get(edit.id)?.content === 'number';
+    if (hasData || this.hasOwnPermissions(id)) this.paths.push(edit.path);
+    if (draft.state.names.get(directory)?.has(name)) draft.unname(directory, name);
+    if (below !== undefined) yield* this.markRestored(below);
+    if (id === undefined || !hasData) return;
+    if (fate === 'discard') return this.keep(edit.path, id);
+    this.trash ??= draft.newDirectory(0);
+    draft.link(this.trash, String(this.paths.length), id);
+  }
+
+  private hasOwnPermissions(id: ObjectId | undefined): boolean {
+    const overrides = id === undefined ? undefined : this.draft.state.objects.get(id)?.overrides;
+    return permissionKeys.some((key) => overrides?.[key] !== undefined);
+  }
+
+  private resetPermissions({ id, path, directory, name }: Edit, mayForget: boolean): void {
+    const { state, base } = this.draft;
+    const object = id === undefined ? undefined : state.objects.get(id);
+    if (object === undefined) return;
+    const isPrivate = object.id >= firstPrivateId;
+    if (isPrivate || this.hasOwnPermissions(id)) this.paths.push(path === '' ? '/' : path);
+    const [anyName] = state.names.get(object.id) ?? [];
+    if (mayForget && anyName === undefined && !state.names.get(directory)?.has(name)) state.reset(object.id);
+    else {
+      const { mode, uid, gid } = base.object(object.id) ?? object;
+      this.draft.put({ ...object, mode, uid, gid, overrides: isPrivate ? {} : undefined });
+    }
+  }
+
+  /** `changeTree` merges the directory afterwards. */
+  private *open({ id, directory, name, below }: Edit): Steps {
+    const origins = this.draft.state.names.get(directory)?.origins;
+    if (id === undefined || id < firstPrivateId || !isDirectoryDigest(origins?.get(name)?.digest)) return;
+    origins?.delete(name);
+    if (below !== undefined) yield* this.markRestored(below);
+  }
+
+  private *markRestored(top: BaseObject): Steps {
+    const pending = [top.id];
+    for (let id = pending.pop(); id !== undefined; id = pending.pop()) {
+      this.restored.add(id);
+      const entries = this.draft.base.object(id)?.directory?.raw;
+      if (entries === undefined) continue;
+      for (const entry of entries.values()) pending.push(entry.id);
+      yield;
+    }
+  }
+
+  /** Objects are moved, so a program that has one open can go on using it. */
+  private keep(path: string, id: ObjectId): void {
+    const { draft } = this;
+    this.discarded ??= this.newDiscarded();
+    const names = [...partsOf(path)];
+    const last = names.pop() ?? '';
+    let directory = this.discarded.id;
+    for (const name of names) directory = entryOf(draft, directory, name) ?? this.makeDirectory(directory, name, 0o755);
+    draft.link(directory, last, id);
+  }
+
+  private makeDirectory(parent: ObjectId, name: string, mode: number): ObjectId {
+    const id = this.draft.newDirectory(mode);
+    this.draft.link(parent, name, id);
+    return id;
+  }
+
+  /** Only root may enter, since it can hold secrets and outdated setuid programs. */
+  private newDiscarded(): { readonly id: ObjectId; readonly path: string } {
+    const { draft } = this;
+    const { root } = draft.base;
+    const isUsable = (id: ObjectId | undefined) => id === undefined || draft.object(id).kind === 'directory';
+    const topName = firstName(discardedName, (name) => isUsable(entryOf(draft, root, name)));
+    const top = entryOf(draft, root, topName) ?? this.makeDirectory(root, topName, 0o700);
+    const name = firstName(draft.timeName, (each) => entryOf(draft, top, each) === undefined);
+    return { id: this.makeDirectory(top, name, 0o700), path: `/${topName}/${name}` };
+  }
+
+  *finish(): Steps<Restored> {
+    const { draft, trash } = this;
+    if (this.restored.size > 0) yield* this.detach();
+    for (const id of this.restored) draft.state.reset(id);
+    if (trash !== undefined) yield* this.remove(trash);
+    return { paths: this.paths.sort(), keptIn: this.discarded?.path };
+  }
+
+  /** Gives the node objects of its own where it has renamed or linked those that return to their places. */
+  private *detach(): Steps {
+    const { draft, trash } = this;
+    const inUse: ObjectId[] = [];
+    const discarded: ObjectId[] = [];
+    yield* walkEdits(draft, ({ id, path }) => {
+      if (id === undefined || this.restored.has(id)) return false;
+      if (draft.state.names.has(id)) (isDiscardedPath(path) ? discarded : inUse).push(id);
+      return true;
+    });
+    const trashed = trash === undefined ? [] : yield* this.directoriesAt(trash);
+    // What is in use comes first, since only that gets copies of the base's files.
+    for (const directory of inUse) yield* this.detachIn(directory, true);
+    for (const directory of discarded.concat(trashed)) yield* this.detachIn(directory, false);
+  }
+
+  private *detachIn(directory: ObjectId, isInUse: boolean): Steps {
+    const { draft } = this;
+    for (const [name, entry] of [...(draft.state.names.get(directory) ?? [])]) {
+      if (entry === 'whiteout' || !this.restored.has(entry.id)) continue;
+      const isOwnPlace = baseEntry(draft, directory, name)?.id === entry.id;
+      const successor = isOwnPlace ? undefined : yield* this.successor(entry.id, isInUse);
+      if (successor === undefined) draft.unname(directory, name);
+      else draft.link(directory, name, successor);
+    }
+    yield;
+  }
+
+  private *successor(id: ObjectId, isInUse: boolean): Steps<ObjectId | undefined> {
+    const { draft } = this;
+    if (!this.restored.has(id)) return id;
+    const known = this.successors.get(id);
+    if (known !== undefined) return known;
+    const object = draft.object(id);
+    const source = object.content === 'base' ? draft.base.object(id)?.content : undefined;
+    if (source !== undefined && !isInUse) return undefined;
+    const copy = source === undefined ? {} : yield* draft.copying(source, object.size);
+    const own = draft.newId();
+    draft.put({ ...object, ...copy, id: own, origin: undefined, overrides: undefined, madeAs: undefined });
+    if (draft.state.written.has(id)) draft.state.apply({ written: own });
+    this.successors.set(id, own);
+    for (const [name, child] of object.kind === 'directory' ? entriesOf(draft, id) : []) {
+      const successor = yield* this.successor(child, isInUse);
+      if (successor === undefined) continue;
+      draft.link(own, name, successor);
+      if (successor === child) yield* this.detachBelow(child, isInUse);
+    }
+    return own;
+  }
+
+  private *detachBelow(top: ObjectId, isInUse: boolean): Steps {
+    for (const directory of yield* this.directoriesAt(top)) yield* this.detachIn(directory, isInUse);
+  }
+
+  /** Lists a directory and all below it, except for those that return to their places. */
+  private *directoriesAt(top: ObjectId): Steps<readonly ObjectId[]> {
+    const { draft } = this;
+    const isDirectory = (id: ObjectId) => (draft.state.objects.kind(id) ?? draft.base.object(id)?.kind) === 'directory';
+    const found = isDirectory(top) ? [top] : [];
+    for (const directory of found) {
+      for (const [, id] of entriesOf(draft, directory)) if (isDirectory(id) && !this.restored.has(id)) found.push(id);
+      yield;
+    }
+    return found;
+  }
+
+  private *remove(top: ObjectId): Steps {
+    for (const drop of yield* this.directoriesAt(top)) this.draft.state.apply(withPath({ drop }, this.draft.base));
+  }
+}
+
+/** Returns `name`, or else the first of `name-2`, `name-3` and so on that is free. */
+function firstName(name: string, isFree: (name: string) => boolean): string {
+  let free = name;
+  for (let number = 2; !isFree(free); number++) free = `${name}-${number}`;
+  return free;
+}
