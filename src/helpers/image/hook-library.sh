@@ -32,5 +32,8 @@ step() {
 install_headers() {
   [ ! -e "$root/usr/src/linux-headers-$release" ] || return 0
   echo "I: installing linux-headers-$release"
-  step headers "linux-headers-$release" apt_get install "linux-headers-$release" gcc
+  # With the kernel's suite, apt also takes their dependencies from there if it has to.
+  local headers="linux-headers-$release"
+  case ${kernel:?} in */*) headers=$headers/${kernel#*/} ;; esac
+  step headers "linux-headers-$release" apt_get install "$headers" gcc
 }

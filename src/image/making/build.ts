@@ -218,7 +218,9 @@ async function makeBootFiles(
   const packages = lines
     .map((line) => line.split(' '))
     .map(([part = '', name = '', version = '']) => ({ part, name, version }));
-  const image = packages.find(({ part, name }) => part === 'kernel' && name.startsWith('linux-image-'));
+  // The parts include metapackages, whose names have no release.
+  const parts = packages.filter(({ part, name }) => part === 'kernel' && name.includes(release));
+  const image = parts.find(({ name }) => name.startsWith('linux-image-')) ?? parts[0];
   const versions = (chosen: typeof packages) => Object.fromEntries(chosen.map(({ name, version }) => [name, version]));
   return {
     kernel: { release, package: image?.name ?? '', packageVersion: image?.version ?? '' },

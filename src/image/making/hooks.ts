@@ -70,12 +70,12 @@ function hooksOf(recipe: Recipe): readonly Hook[] {
   const hook = (stage: Hook['stage'], name: string, source: string, variables = {}): Hook => ({
     stage,
     name,
-    program: shellProgram(source, { aside_name: stagingDirectoryName, ...variables }),
+    program: shellProgram(source, { aside_name: stagingDirectoryName, kernel, ...variables }),
   });
   // mmdebstrap runs no later hooks than those of `extract` if nothing is installed.
   const kernelHooks = [
-    hook('extract', 'check-kernel', checkKernel, { kernel }),
-    hook(base === 'busybox' ? 'extract' : 'essential', 'unpack-kernel', unpackKernel, { kernel, base, loaders }),
+    hook('extract', 'check-kernel', checkKernel),
+    hook(base === 'busybox' ? 'extract' : 'essential', 'unpack-kernel', unpackKernel, { base, loaders }),
   ];
   if (base === 'busybox') return [hook('setup', 'merge-usr', mergeUsr), ...kernelHooks];
   return [
