@@ -92,6 +92,7 @@ export const interopPackages = [
   'docker-registry',
   'acl',
   'attr',
+  'libcap2-bin',
   'iproute2',
   'kmod',
   'mmdebstrap',

@@ -8,7 +8,9 @@ import { imagesDirectory } from '../farm/config/directory.ts';
 import { featureSettings } from '../farm/config/features.ts';
 import { imageSecretFindings } from '../farm/explain/image-secrets.ts';
 import { recipeIn } from '../farm/images/own-recipes.ts';
+import { idsForBuild, recordIds } from '../farm/images/recorded-ids.ts';
 import { findVersion } from '../farm/images/stored-images.ts';
+import type { AccountId } from '../image/account-ids.ts';
 import { agentScripts, snapshotName } from '../image/agent-snapshot.ts';
 import { buildImage } from '../image/making/build.ts';
 import { lostCapabilitiesMessage } from '../image/making/nfs-limitations.ts';
@@ -17,6 +19,7 @@ import { recipeNames, recipeWarnings } from '../image/recipe.ts';
 import { findIneffectiveFiles } from '../image/root/ineffective-files.ts';
 import { generateImageKey, readImageKey } from '../image/sign.ts';
 import { imageKeyFile } from '../server/node-files.ts';
+import { currentVersion, followIds } from './id-warnings.ts';
 import { openInterrupts } from './interrupts.ts';
 import { agentDirectory } from './package.ts';
 import { openProgress } from './progress.ts';
@@ -35,6 +38,8 @@ export async function buildWithProgress(farm: string, recipe: string, sign = fal
   });
   const started = Date.now();
   const progress = openProgress(process.stdout);
+  let ids: readonly AccountId[] = [];
+  let before: string | undefined;
   try {
     const image = await buildImage({
       imagesDirectory: imagesDirectory(farm),
@@ -43,6 +48,11 @@ export async function buildWithProgress(farm: string, recipe: string, sign = fal
       complete: (written) => {
         for (const warning of recipeWarnings(written)) console.error(`warning: ${warning}`);
         return featureSettings().reduce((done, feature) => feature.completeRecipe?.(done, loaded) ?? done, written);
+      },
+      recordedIds: (name) => {
+        before = currentVersion(farm, name);
+        ids = idsForBuild(loaded, name);
+        return ids;
       },
       signingKey,
       agent: {
@@ -71,6 +81,7 @@ export async function buildWithProgress(farm: string, recipe: string, sign = fal
       progress.done(
         `note: ${lostCapabilitiesMessage(image.losingCapabilities)}; docs/images/software.md says what to do`,
       );
+    followIds(farm, image.name, before, () => recordIds(farm, image.name, ids));
     const stored = findVersion(farm, `${image.name}/${image.version}`);
     for (const { says, remedy } of [
       ...imageSecretFindings(stored),

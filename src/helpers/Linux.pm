@@ -25,12 +25,16 @@ sub SYS_umount2() { (166, 52, 39, -1)[ARCH] }
 sub SYS_unshare() { (272, 310, 97, -1)[ARCH] }
 sub SYS_wait4() { (61, 114, 260, -1)[ARCH] }
 
-# xattr(7), access(2), setfsuid(2)
+# xattr(7), access(2), chown(2), flock(2), setfsuid(2)
 sub SYS_faccessat2() { 439 }
+sub SYS_fchownat() { (260, 298, 54, -1)[ARCH] }
+sub SYS_lgetxattr() { (192, 230, 9, -1)[ARCH] }
+sub SYS_lsetxattr() { (189, 227, 6, -1)[ARCH] }
 sub SYS_setfsgid() { (123, 216, 152, -1)[ARCH] }
 sub SYS_setfsuid() { (122, 215, 151, -1)[ARCH] }
 sub AT_EACCESS() { 0x200 }
 sub AT_EMPTY_PATH() { 0x1000 }
+sub AT_SYMLINK_NOFOLLOW() { 0x100 }
 sub XATTR_SIZE_MAX() { 65536 }
 
 # errno(3)

@@ -1,9 +1,10 @@
-// Monitors the nodes' images and logs each missing or damaged one once.
+// Monitors the nodes' images and logs each missing or damaged one once, as well as changes of their accounts' ids.
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorMessage } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import { imagesDirectory } from '../farm/config/directory.ts';
+import { nextVersions, nodeIdChangeFindings } from '../farm/explain/id-changes.ts';
 import type { ImageProblems } from '../farm/images/image-faults.ts';
 import type { Images } from '../farm/images/images.ts';
 import { CoalescingRunner } from '../farm/published/coalescing-runner.ts';
@@ -27,6 +28,8 @@ export class ImageWatch {
   private checked: { readonly published: Published; readonly stamps: string } | undefined;
   /** Problems from the last check. */
   private logged: ReadonlySet<string> = new Set();
+  /** The version that each node would have booted at the last check. */
+  private versions: ReadonlyMap<string, string> = new Map();
 
   constructor(live: FollowedFarm, images: Images, log: Log) {
     this.live = live;
@@ -60,6 +63,10 @@ export class ImageWatch {
       ? await runInWorker('imageFaults', { directory, names, overlay: published.overlay })
       : noProblems;
     this.logProblems(published);
+    const versions = nextVersions(published.farm);
+    for (const { says, remedy } of nodeIdChangeFindings(directory, this.versions, versions))
+      this.log('warn', 'image.ids-changed', { says, remedy });
+    this.versions = versions;
   }
 
   private logProblems({ farm: { nodes } }: Published): void {

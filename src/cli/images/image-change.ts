@@ -15,8 +15,10 @@ import {
   useVersion,
 } from '../../farm/images/change-images.ts';
 import { bootsNext, planRetention, profilesUsingImage } from '../../farm/images/image-uses.ts';
-import { type StoredImage, type StoredVersion, storedImages } from '../../farm/images/stored-images.ts';
+import { updateRecordedIds } from '../../farm/images/recorded-ids.ts';
+import { findVersion, type StoredImage, type StoredVersion, storedImages } from '../../farm/images/stored-images.ts';
 import { blobStoreName, emptyBlobStore, storedBytes } from '../../image/oci/blob-store.ts';
+import { currentVersion, followIds } from '../id-warnings.ts';
 import { farmDirectory, numberArgument } from '../options.ts';
 import { report } from '../report.ts';
 import { fetchImageUses } from './known-uses.ts';
@@ -52,6 +54,7 @@ function reportSwitch(
     console.log(
       `image ${image}: ${version.version} is now current instead of ${before}${nodes.length === 0 ? '' : `; ${foldNames(nodes)} get it at their next boot`}`,
     );
+    followIds(directory, image, `${image}/${before}`);
   }
 }
 
@@ -125,8 +128,12 @@ export function imageCopy(): Command {
     .argument('<version>', 'NAME/VERSION, or NAME for the current version')
     .argument('<image>', 'destination image name')
     .action(async (reference: string, name: string, _options: unknown, command: Command) => {
-      const { image, version } = await copyVersion(farmDirectory(command), reference, name);
+      const directory = farmDirectory(command);
+      const origin = findVersion(directory, reference).image;
+      const before = currentVersion(directory, name);
+      const { image, version } = await copyVersion(directory, reference, name);
       console.log(`image ${image}: ${version} is current`);
+      followIds(directory, image, before, () => updateRecordedIds(directory, image, origin));
     });
 }
 
@@ -150,6 +157,7 @@ export function imageRename(): Command {
         force,
       );
       console.log(`image ${image} is now named ${name}`);
+      followIds(directory, name, undefined, () => updateRecordedIds(directory, name, image));
     });
 }
 

@@ -12,6 +12,7 @@ import { hasChanges, openChroot, requireRoot, runInChroot } from '../../image/ma
 import { findNfsLimitations } from '../../image/making/nfs-limitations.ts';
 import { openBuildDirectory, removeBuild } from '../../image/publish.ts';
 import { imageKeyFile } from '../../server/node-files.ts';
+import { currentVersion, followIds } from '../id-warnings.ts';
 import { openInterrupts } from '../interrupts.ts';
 import { farmDirectory } from '../options.ts';
 import { openProgress } from '../progress.ts';
@@ -79,6 +80,7 @@ async function enter(farm: string, reference: string, argv: readonly string[], o
       return;
     }
     if (status !== 0 && !(await confirmKeepChanges(image, status))) return;
+    const before = currentVersion(farm, image);
     const close = (): void => removeBuild(inside.work);
     const { show: onProgress } = progress;
     const sealed = await commitChanges(
@@ -93,6 +95,7 @@ async function enter(farm: string, reference: string, argv: readonly string[], o
         ? `image ${image}: nothing was changed`
         : `image ${image} ${sealed.version}, based on ${version}, is current`,
     );
+    followIds(farm, image, before);
   } catch (error) {
     throw translateImageError(error, imageDirectory);
   } finally {

@@ -19,6 +19,7 @@ import { parsePlatform } from '../../image/oci/select.ts';
 import { findIneffectiveFiles } from '../../image/root/ineffective-files.ts';
 import { readImageKey } from '../../image/sign.ts';
 import { imageKeyFile } from '../../server/node-files.ts';
+import { currentVersion, followIds } from '../id-warnings.ts';
 import { openInterrupts } from '../interrupts.ts';
 import { farmDirectory } from '../options.ts';
 import { openProgress } from '../progress.ts';
@@ -79,6 +80,7 @@ async function importWithProgress(farm: string, name: string, source: string, op
   });
   const progress = openProgress(process.stdout);
   try {
+    const before = currentVersion(farm, newImageName(name));
     const image = await importImage({
       imageDirectory: join(imagesDirectory(farm), newImageName(name)),
       name,
@@ -111,6 +113,7 @@ async function importWithProgress(farm: string, name: string, source: string, op
       progress.done(remedy);
     }
     for (const { says, remedy } of imageSecretFindings(stored)) console.error(`warning: ${says}\n  ${remedy}`);
+    followIds(farm, name, before);
     progress.done(`image ${name} ${image.version}, kernel ${image.manifest.kernel.release}`);
   } finally {
     progress.close();

@@ -19,6 +19,7 @@ import { formatOf, type ImportFormat, importFormats, importNodes } from '../../f
 import { includesOf, noIncludes } from '../../farm/import/includes.ts';
 import { listText, printable } from '../../farm/import/list-text.ts';
 import { dryRunOption } from '../dry-run.ts';
+import { warnOfMovedNodes } from '../id-warnings.ts';
 import { chosenOrAllNodes, type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
 import { farmDirectory } from '../options.ts';
 import { report } from '../report.ts';
@@ -95,6 +96,7 @@ export function nodeImport(): Command {
         for (const note of edited.notes) process.stderr.write(`${note}\n`);
         if (dryRun) return printDryRun(edited);
         printKnown(edited.known);
+        if (edited.known.some(({ differences }) => differences.length > 0)) warnOfMovedNodes(edited);
         warnOfOldNames(directory, newNames(edited.known));
         printAdded(directory, edited);
       },

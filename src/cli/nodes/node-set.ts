@@ -7,6 +7,7 @@ import { foldNames } from '../../farm/config/host-range.ts';
 import { deleteNodes, nameNodes, setNodes } from '../../farm/edit/change-nodes.ts';
 import { type NodeChange, valueFromText } from '../../farm/edit/nodes-text.ts';
 import { dryRunOption } from '../dry-run.ts';
+import { warnOfMovedNodes } from '../id-warnings.ts';
 import { chosenNodes, type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
 import { collectRepeated, farmDirectory } from '../options.ts';
 import { table } from '../text.ts';
@@ -62,6 +63,7 @@ export function nodeSet(): Command {
         if (dryRun) printDryRun(edited);
         else if (edited.before === edited.after) console.log('nothing to change');
         else warnOfEdit(directory, edited);
+        if ('profile' in values || 'image' in values) warnOfMovedNodes(edited);
         if (values['loader'] === 'shim') process.stderr.write(`note: under Secure Boot, ${shimRisk}\n`);
       },
     );

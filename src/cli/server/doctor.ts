@@ -29,12 +29,14 @@ import {
   programFinding,
 } from '../../farm/explain/doctor-programs.ts';
 import type { Finding } from '../../farm/explain/finding.ts';
+import { pendingIdChangeFindings } from '../../farm/explain/id-changes.ts';
 import { imageSecretFindings } from '../../farm/explain/image-secrets.ts';
 import { imagesLacking } from '../../farm/explain/images-lacking.ts';
 import { imageFaults } from '../../farm/images/image-faults.ts';
 import { storedImages } from '../../farm/images/stored-images.ts';
 import { trialOverlay } from '../../farm/published/farm-overlay.ts';
 import { imagesOf } from '../../farm/published/file-owners.ts';
+import { recordedVersions } from '../../farm/roots/private-directories.ts';
 import { historyFindings } from '../../farm/users/history-findings.ts';
 import { homeFindings } from '../../farm/users/home-findings.ts';
 import { passwordFindings } from '../../farm/users/password-findings.ts';
@@ -88,6 +90,7 @@ export function doctorCommand(features: readonly Feature[]): Command {
         ...ineffectiveImageFindings(farm, trial),
         ...deviceFindings(farm, trial),
         ...storedImages(directory).flatMap(({ versions }) => versions.flatMap(imageSecretFindings)),
+        ...pendingIdChangeFindings(farm, nodes, recordedVersions),
         ...shimFindings(farm),
         ...localBootFindings(farm),
         ...forgetFindings(farm),

@@ -137,7 +137,7 @@ function builtAccounts(directory: string, image: string): readonly (readonly [st
   return lstatSync(root, { throwIfNoEntry: false }) === undefined ? [] : [[image, accountsOf(root)]];
 }
 
-function accountsOf(root: string): Accounts {
+export function accountsOf(root: string): Accounts {
   return { user: numbersIn(join(root, 'etc/passwd')), group: numbersIn(join(root, 'etc/group')) };
 }
 

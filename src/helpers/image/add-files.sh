@@ -1,3 +1,5 @@
 # mmdebstrap hook that completes the root for a recipe's scripts. Follows hook-library.sh.
 inside depmod
 inside tar --extract --unlink-first --recursive-unlink --warning=no-timestamp --file "${inputs:?}/files.tar"
+# The recipe may have its own /etc/passwd.
+inside "$inputs/account-tool" --accept

@@ -12,7 +12,11 @@ for driver in $(echo "$drivers" | sort --version-sort --reverse); do
 done
 inside depmod
 
-rm -f "$root/usr/sbin/uname" "$root/etc/apt/apt.conf.d/00farm-build"
+rm -f "$root/usr/sbin/uname" "$root/etc/apt/apt.conf.d/00farm-build" "$root/etc/dpkg/dpkg.cfg.d/00farm-build"
+# The backups may have ids that keep-ids.pl has replaced.
+for name in passwd group; do
+  [ ! -f "$root/etc/$name-" ] || inside cp "/etc/$name" "/etc/$name-"
+done
 sed -i '/^force-unsafe-io$/d' "$root/etc/dpkg/dpkg.cfg.d/99mmdebstrap"
 # These files differ in every build.
 rm -f "$root/etc/ssh/"ssh_host_*_key* "$root/var/lib/systemd/random-seed" "$root"/var/lib/dkms/*/*/*/*/log/make.log

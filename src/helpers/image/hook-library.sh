@@ -9,7 +9,7 @@ release=$(cat "$root/$aside_name/release")
 # Runs a command in the root, where it finds the image's kernel.
 inside() {
   chroot "$root" env HOME=/root FARM_KERNEL="$release" \
-    PATH="$inputs/tools:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin" "$@" </dev/null
+    PATH="$inputs/tools:$inputs/account-tools:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin" "$@" </dev/null
 }
 
 # Runs the server's apt-get on the root, as mmdebstrap does.

@@ -16,4 +16,4 @@ printf '%s\n' mok_signing_key=/run/mok/mok.key mok_certificate=/run/mok/mok.pub 
 apt_get --simulate install $packages 2>&1 | grep -q '^Inst dkms ' || exit 0
 install_headers
 # When a package fails, mmdebstrap deletes the root, and with it the compiler's log.
-echo "DPkg::Post-Invoke { \"sh $inputs/dkms-errors\"; };" >"$root/etc/apt/apt.conf.d/00farm-build"
+echo "DPkg::Post-Invoke { \"sh $inputs/dkms-errors\"; };" >>"$root/etc/apt/apt.conf.d/00farm-build"

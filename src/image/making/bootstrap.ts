@@ -8,6 +8,7 @@ import type { Readable } from 'node:stream';
 import { errorMessage, FarmError, unlessError } from '../../base/errors.ts';
 import { listDirectory } from '../../base/files/list-directory.ts';
 import { run } from '../../base/processes.ts';
+import type { AccountId } from '../account-ids.ts';
 import { isDiskFullMessage, isSystemError } from '../failure.ts';
 import { distributions, hostMirror, sourceLines } from '../mirror.ts';
 import type { Recipe } from '../recipe.ts';
@@ -22,6 +23,7 @@ const uninteresting =
   /tempdir|signed-by|chosen format|chroot architecture|running (--\w+-|special )hook|^(done|success)/;
 
 interface BootstrapOptions {
+  readonly ids: readonly AccountId[];
   /**
    * mmdebstrap's TMPDIR; needs as much space as the root. Not used in a user namespace, where the files belong to other
    * uids.
@@ -44,7 +46,7 @@ export async function bootstrap<T>(
   // A busybox root lacks kmod, so the host must provide depmod.
   if (recipe.base === 'busybox') await run('depmod', ['--version'], { signal: options.signal });
   const mode = await chooseMode();
-  const args = bootstrapArguments(recipe, mode, prepareHooks(recipe, options.temporaryDirectory));
+  const args = bootstrapArguments(recipe, mode, prepareHooks(recipe, options.ids, options.temporaryDirectory));
   const temporary = mode === 'root' ? { TMPDIR: options.temporaryDirectory } : {};
   options.signal.throwIfAborted();
   // As root, an interrupted mmdebstrap leaks mounts of /dev/shm, /sys and others, so give it private namespaces

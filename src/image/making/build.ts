@@ -4,6 +4,7 @@ import type { KeyObject } from 'node:crypto';
 import { chmodSync, copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
+import type { AccountId } from '../account-ids.ts';
 import { addBusyboxRoot, isExcludedFromBusyboxRoot } from '../boot/busybox.ts';
 import { buildInitramfs, kernelRelease } from '../boot/initramfs.ts';
 import { installLoaders, writeNetBootImage } from '../boot/loader-packages.ts';
@@ -33,6 +34,8 @@ export interface BuildOptions {
   readonly kernel?: string | undefined;
   /** Extends the recipe, e.g. with the batch queue's packages. */
   readonly complete?: (recipe: Recipe) => Recipe;
+  /** Returns the ids that the image's accounts are to have. It is called under the image's lock. */
+  readonly recordedIds?: (image: string) => readonly AccountId[];
   /** If set, everything that nodes load is signed and the initramfs enforces it. */
   readonly signingKey?: KeyObject | undefined;
   /** If set, a startup snapshot of the agent is built. */
@@ -71,6 +74,7 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
     onProgress(steps[0]);
     const { aside, entries, attributes, lostAttributes, bytes } = await makeRoot(
       recipe,
+      options.recordedIds?.(recipe.name) ?? [],
       building,
       onProgress,
       options.signal,
@@ -121,7 +125,13 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
 }
 
 /** Populates root/ and root.mtree. `aside` is the staging directory for boot files. */
-async function makeRoot(recipe: Recipe, building: string, onProgress: OnProgress, signal: AbortSignal) {
+async function makeRoot(
+  recipe: Recipe,
+  ids: readonly AccountId[],
+  building: string,
+  onProgress: OnProgress,
+  signal: AbortSignal,
+) {
   const aside = join(building, 'aside');
   const root = new RootWriter(join(building, 'root'));
   const stagingWriter = new RootWriter(aside);
@@ -129,7 +139,7 @@ async function makeRoot(recipe: Recipe, building: string, onProgress: OnProgress
   mkdirSync(temporaryDirectory);
   const { attributes, lost: lostAttributes } = await bootstrap(
     recipe,
-    { temporaryDirectory, onProgress: (detail) => onProgress(steps[0], detail), signal },
+    { ids, temporaryDirectory, onProgress: (detail) => onProgress(steps[0], detail), signal },
     (tar) =>
       unpack(tar, {
         route: (path) => {

@@ -2,16 +2,21 @@
 // a user namespace cannot read the farm's directory, and mmdebstrap would bury an error under the text of an inline one.
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { perlProgram } from '../../base/perl.ts';
 import { quoted, shellProgram } from '../../base/shell.ts';
+import accountTool from '../../helpers/image/account-tool.sh' with { type: 'text' };
 import addFiles from '../../helpers/image/add-files.sh' with { type: 'text' };
 import checkKernel from '../../helpers/image/check-kernel.sh' with { type: 'text' };
 import dkmsErrors from '../../helpers/image/dkms-errors.sh' with { type: 'text' };
 import finishRoot from '../../helpers/image/finish-root.sh' with { type: 'text' };
 import hookLibrary from '../../helpers/image/hook-library.sh' with { type: 'text' };
+import keepIds from '../../helpers/image/keep-ids.pl' with { type: 'text' };
 import mergeUsr from '../../helpers/image/merge-usr.sh' with { type: 'text' };
 import prepareRoot from '../../helpers/image/prepare-root.sh' with { type: 'text' };
 import runScript from '../../helpers/image/run-script.sh' with { type: 'text' };
 import unpackKernel from '../../helpers/image/unpack-kernel.sh' with { type: 'text' };
+import watchAccounts from '../../helpers/image/watch-accounts.sh' with { type: 'text' };
+import { type AccountId, formatIds } from '../account-ids.ts';
 import { loaderPackages } from '../boot/loader-packages.ts';
 import { tarEnd, tarHead, tarPadding } from '../formats/tar.ts';
 import type { Recipe } from '../recipe.ts';
@@ -46,7 +51,7 @@ export function filesForScripts({ scripts, files }: Recipe): readonly RecipeFile
 }
 
 /** Writes the archive into the empty `directory`, and returns mmdebstrap's arguments. */
-export function prepareHooks(recipe: Recipe, directory: string): readonly string[] {
+export function prepareHooks(recipe: Recipe, ids: readonly AccountId[], directory: string): readonly string[] {
   const hooks = hooksOf(recipe);
   const files = [
     ...recipe.repositories.map(sourcesFile),
@@ -54,6 +59,9 @@ export function prepareHooks(recipe: Recipe, directory: string): readonly string
     ...Object.entries(kernelTools).map(([name, program]) => input(`tools/${name}`, program)),
     ...recipe.scripts.map(({ content }, index) => input(`script-${index}`, content)),
     input('dkms-errors', dkmsErrors),
+    input('recorded-ids', formatIds(ids)),
+    input('keep-ids', perlProgram(keepIds, 'x64')),
+    input('account-tool', `#!/bin/sh\n${shellProgram(accountTool, { inputs: `/${inputs}` })}`),
     input('files.tar', Buffer.concat(tarOf(filesForScripts(recipe), recipe.epoch))),
   ];
   const archive = join(directory, 'inputs.tar');
@@ -80,6 +88,7 @@ function hooksOf(recipe: Recipe): readonly Hook[] {
   if (base === 'busybox') return [hook('setup', 'merge-usr', mergeUsr), ...kernelHooks];
   return [
     ...kernelHooks,
+    hook('essential', 'watch-accounts', hookLibrary + watchAccounts),
     hook('essential', 'prepare-root', hookLibrary + prepareRoot, { packages: recipe.packages.join(' ') }),
     hook('customize', 'locale', localeProgram(recipe)),
     ...(scripts.length === 0 ? [] : [hook('customize', 'add-files', hookLibrary + addFiles)]),
