@@ -103,7 +103,7 @@ async function wrongOf(page: string, directory: string, commands: readonly Docum
     const { command, line, output } = documented;
     const [, below] = /^cd (\S+)$/.exec(command) ?? [];
     if (below !== undefined) cwd = resolve(cwd, below);
-    else if (/^farm image build *$/.test(command) && !prepared.test(page)) await makeDebian(cwd);
+    else if (/^farm image build( debian-13)? *$/.test(command) && !prepared.test(page)) await makeDebian(cwd);
     if (below !== undefined || elsewhere.some(([pattern]) => pattern.test(command))) continue;
     const ran = run(cwd, documented);
     const isRight =

@@ -1,7 +1,10 @@
 // farm image: parent of the image commands, and `build`.
 import { Command } from 'commander';
+import { loadFarm } from '../../farm/config/config.ts';
+import { otherImageFindings } from '../../farm/explain/other-images.ts';
 import { buildWithProgress } from '../build-image.ts';
 import { farmDirectory } from '../options.ts';
+import { printWarnings } from '../print-warnings.ts';
 import { imageCopy, imageGc, imageRemove, imageRename, imageRollback, imageUse } from './image-change.ts';
 import { imageDiff, imageVerify } from './image-check.ts';
 import { imageExec, imageShell } from './image-enter.ts';
@@ -16,7 +19,12 @@ export function imageCommand(): Command {
     .option('--kernel <package>', "override the recipe's kernel package")
     .option('--sign', "sign with the farm's image key, creating it if needed; all later builds are signed too")
     .action(async (recipe: string, { sign = false, kernel }: { sign?: boolean; kernel?: string }, command: Command) => {
-      await buildWithProgress(farmDirectory(command), recipe, sign, kernel);
+      const directory = farmDirectory(command);
+      const unreached = command.args.length === 0 ? otherImageFindings(loadFarm(directory), recipe) : [];
+      // Before the build, so that it can be interrupted, and again where its output does not bury them.
+      printWarnings(unreached);
+      await buildWithProgress(directory, recipe, sign, kernel);
+      printWarnings(unreached);
       console.log('next: farm doctor; nodes whose profile names this image get it at their next start');
     });
   const command = new Command('image').description('manage node images (root file systems)').addCommand(build);

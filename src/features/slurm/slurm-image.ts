@@ -36,7 +36,7 @@ export function slurmImages(farm: Pick<Farm, 'directory' | 'profiles' | 'nodes'>
     throw new FarmError(
       'batch.image',
       `no image of this farm has Slurm ${oldestRelease} or newer: ${[...used].join(', ')}`,
-      'run farm image build, which adds Slurm now that farm.yaml has `batch`; the Slurm of debian-12 is too old',
+      `run farm image build ${used.size === 1 ? [...used].join() : 'NAME'}, which adds Slurm now that farm.yaml has \`batch\`; the Slurm of debian-12 is too old`,
     );
   }
   const { version, directory, release } = newest;
