@@ -2,7 +2,6 @@
 import { FarmError, hasCode } from '../../base/errors.ts';
 import { inParallel } from '../../base/in-parallel.ts';
 import { probeTcp } from '../../base/network/tcp-probe.ts';
-import { parseFarm } from '../../farm/config/config.ts';
 import { type Disruption, disruptionFinder } from '../../farm/config/disruptions.ts';
 import type { Node } from '../../farm/config/farm.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
@@ -26,10 +25,9 @@ const bootedStages: readonly NodeStatus['stage'][] = ['root', 'agent', 'up'];
 
 /** The returned function throws `node.running`, except with `force` and in a dry run. */
 export function runningNodesGuard({ force = false, dryRun = false }: { force?: boolean; dryRun?: boolean }): Approve {
-  return async ({ farm, before, after }) => {
-    if (before === after) return;
+  return async ({ farm, previous }) => {
     const disruptionOf = disruptionFinder(farm, true);
-    const affected = parseFarm(before, farm.directory).nodes.flatMap((node) => {
+    const affected = previous.nodes.flatMap((node) => {
       const disruption = disruptionOf(node);
       return disruption === undefined ? [] : [{ ...disruption, node }];
     });

@@ -1,9 +1,8 @@
 // Warns about what an edit of nodes has made wrong: colliding addresses, unknown file servers and overlay files.
 import { addressWarnings } from '../../farm/config/addresses/collisions.ts';
-import { parseFarm } from '../../farm/config/config.ts';
 import type { ConfigWarning } from '../../farm/config/config-warning.ts';
 import type { Farm } from '../../farm/config/farm.ts';
-import type { EditedConfig } from '../../farm/edit/edit-config.ts';
+import type { EditedFarm } from '../../farm/edit/edit-config.ts';
 import { trialOverlay } from '../../farm/published/farm-overlay.ts';
 import { unresolvedMounts } from '../../farm/published/unresolved-mounts.ts';
 import { printConfigDiff } from '../dry-run.ts';
@@ -11,12 +10,12 @@ import { warnOfOverlayErrors } from '../overlay-warnings.ts';
 import { builtinOverlays } from '../package.ts';
 
 /** Only overlay errors change the exit status. */
-export function warnOfEdit(directory: string, edited: EditedConfig): void {
+export function warnOfEdit(directory: string, edited: EditedFarm): void {
   warnOfAddresses(edited);
   warnOfOverlayErrors(directory, edited);
 }
 
-export function printDryRun(edited: EditedConfig): void {
+export function printDryRun(edited: EditedFarm): void {
   printConfigDiff(edited);
   warnOfAddresses(edited);
 }
@@ -26,13 +25,10 @@ export function printWarning({ says, remedy }: ConfigWarning): void {
 }
 
 /** What was wrong before the edit is left to `farm doctor`. */
-function warnOfAddresses({ farm, before: text }: EditedConfig): void {
-  const hasMounts = farm.nodes.some(({ profile }) => profile.mounts.length > 0);
-  if (!hasMounts && addressWarnings(farm).length === 0) return;
-  const before = parseFarm(text, farm.directory);
-  const warnings = [...addressWarnings(farm, before), ...nameWarnings(farm)];
+function warnOfAddresses({ farm, previous }: EditedFarm): void {
+  const warnings = [...addressWarnings(farm, previous), ...nameWarnings(farm)];
   if (warnings.length === 0) return;
-  const known = new Set([...addressWarnings(before), ...nameWarnings(before)].map(({ says }) => says));
+  const known = new Set([...addressWarnings(previous), ...nameWarnings(previous)].map(({ says }) => says));
   for (const warning of warnings) if (!known.has(warning.says)) printWarning(warning);
 }
 

@@ -1,6 +1,5 @@
 import { FarmError } from '../../base/errors.ts';
 import { describeZodIssue, didYouMean, toValidationIssues } from '../../base/validation-errors.ts';
-import { parseFarm } from '../config/config.ts';
 import { identitiesOf, nodeNameErrors } from '../config/consistency.ts';
 import {
   type Farm,
@@ -13,13 +12,13 @@ import {
 } from '../config/farm.ts';
 import { keysAt, nodeSchema, tagNamePattern } from '../config/schema.ts';
 import { ambiguousName } from '../config/warnings.ts';
-import { type EditedConfig, editConfig } from './edit-config.ts';
+import { type EditedFarm, editFarm } from './edit-config.ts';
 import type { NewNode } from './node-allocator.ts';
 import { hasPrivateTree, NodeAllocator } from './node-allocator.ts';
 import { changeNodes, insertNodes, type NodeChange, type NodeEntry } from './nodes-text.ts';
 import type { Refusal } from './refusal.ts';
 
-export interface AddedNodes extends EditedConfig {
+export interface AddedNodes extends EditedFarm {
   readonly added: readonly Node[];
   /** Explicitly given names that inherit a removed node's files; it may be the same machine. */
   readonly inheriting: readonly string[];
@@ -29,14 +28,14 @@ export interface AddedNodes extends EditedConfig {
 /** Adds all `machines` or none. Throws `node.*`, `config.*`. */
 export async function addNodes(directory: string, machines: readonly NewNode[], dryRun = false): Promise<AddedNodes> {
   let planned: readonly Planned[] = [];
-  const edit = (text: string): string => {
-    const plan = planNodes(parseFarm(text, directory), machines);
+  const edit = (text: string, farm: Farm): string => {
+    const plan = planNodes(farm, machines);
     const [refusal] = plan.refused.values();
     if (refusal !== undefined) throw refusal.reasons[0];
     planned = plan.planned;
     return insertPlanned(text, planned);
   };
-  const edited = await editConfig(directory, edit, dryRun);
+  const edited = await editFarm(directory, edit, dryRun);
   return addedNodes(directory, edited, planned);
 }
 
@@ -55,7 +54,7 @@ export function insertPlanned(text: string, planned: readonly Planned[]): string
   return changeNodes(insertNodes(text, entries), new Map(extras));
 }
 
-export function addedNodes(directory: string, edited: EditedConfig, planned: readonly Planned[]): AddedNodes {
+export function addedNodes(directory: string, edited: EditedFarm, planned: readonly Planned[]): AddedNodes {
   const names = new Set(planned.map(({ entry }) => entry.name));
   const added = edited.farm.nodes.filter(({ name }) => names.has(name));
   return {

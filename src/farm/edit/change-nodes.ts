@@ -2,14 +2,14 @@
 import { existsSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
-import { InvalidConfigError, parseFarm } from '../config/config.ts';
+import { InvalidConfigError } from '../config/config.ts';
 import { backupHolder, privateDirectory, uploadDirectory } from '../config/directory.ts';
 import type { Farm, Node } from '../config/farm.ts';
 import { expandNames, foldNames } from '../config/host-range.ts';
 import { ambiguousName } from '../config/warnings.ts';
 import { lockHolder } from './config-lock.ts';
 import { isServed } from './control-client.ts';
-import { type Approve, type EditedConfig, editApprovedConfig } from './edit-config.ts';
+import { type Approve, type EditedFarm, editFarm } from './edit-config.ts';
 import { changeNodes, type NodeChange, removeNodes, renameNodes } from './nodes-text.ts';
 
 /** A node update: new values by key (undefined removes the key), and tags to add or remove. */
@@ -26,7 +26,7 @@ export function setNodes(
   change: WantedChange,
   dryRun: boolean,
   approve: Approve,
-): Promise<EditedConfig> {
+): Promise<EditedFarm> {
   return edit(directory, dryRun, approve, (text, farm) =>
     changeNodes(
       text,
@@ -53,7 +53,7 @@ export async function deleteNodes(
   chosen: (farm: Farm) => readonly Node[],
   dryRun: boolean,
   approve: Approve,
-): Promise<EditedConfig & { readonly removed: readonly Node[] }> {
+): Promise<EditedFarm & { readonly removed: readonly Node[] }> {
   let removed: readonly Node[] = [];
   const edited = await edit(directory, dryRun, approve, (text, farm) => {
     removed = chosen(farm);
@@ -75,7 +75,7 @@ export async function nameNodes(
   to: string,
   dryRun: boolean,
   approve: Approve,
-): Promise<EditedConfig & { readonly names: ReadonlyMap<string, string> }> {
+): Promise<EditedFarm & { readonly names: ReadonlyMap<string, string> }> {
   const served = await isServed(directory);
   let names: ReadonlyMap<string, string> = new Map();
   const edited = await edit(directory, dryRun, approve, (text, farm) => {
@@ -159,9 +159,9 @@ async function edit(
   dryRun: boolean,
   approve: Approve,
   change: (text: string, farm: Farm) => string,
-): Promise<EditedConfig> {
+): Promise<EditedFarm> {
   try {
-    return await editApprovedConfig(directory, (text) => change(text, parseFarm(text, directory)), dryRun, approve);
+    return await editFarm(directory, change, dryRun, approve);
   } catch (error) {
     if (!(error instanceof InvalidConfigError)) throw error;
     // Strip positions: they refer to text that was never written.

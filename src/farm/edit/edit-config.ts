@@ -32,22 +32,38 @@ export async function editConfig(
   commit?: Commit,
 ): Promise<EditedConfig> {
   const change = (): EditedConfig => editLockedConfig(directory, edit, dryRun, commit);
-  return dryRun ? change() : underLock(join(directory, `${configFile}.lock`), change);
+  return dryRun ? change() : underLock(lockPath(directory), change);
+}
+
+/** An edit with the farm of `before`, since parsing thousands of nodes again would take seconds. */
+export interface EditedFarm extends EditedConfig {
+  readonly previous: Farm;
 }
 
 /** Sees an edit before it is written, and throws to refuse it. */
-export type Approve = (planned: EditedConfig) => Promise<void>;
+export type Approve = (planned: EditedFarm) => Promise<void>;
 
 /** Like `editConfig`, but waits for `approve` first. That may be slow, so it runs outside the lock. */
-export async function editApprovedConfig(
+export async function editFarm(
   directory: string,
-  edit: (text: string) => string,
+  edit: (text: string, farm: Farm) => string,
   dryRun: boolean,
-  approve: Approve,
-): Promise<EditedConfig> {
-  const planned = await editConfig(directory, edit, true);
-  await approve(planned);
-  return dryRun ? planned : editConfig(directory, (text) => (text === planned.before ? planned.after : edit(text)));
+  approve?: Approve,
+): Promise<EditedFarm> {
+  const plan = (before: string): EditedFarm => {
+    const previous = parseFarm(before, directory);
+    const after = edit(before, previous);
+    return { farm: parseFarm(after, directory), before, after, previous };
+  };
+  const planned = approve && applyPlan(directory, plan, true);
+  if (planned !== undefined) await approve?.(planned);
+  const change = (): EditedFarm =>
+    applyPlan(directory, (text) => (text === planned?.before ? planned : plan(text)), dryRun);
+  return dryRun ? change() : underLock(lockPath(directory), change);
+}
+
+function lockPath(directory: string): string {
+  return join(directory, `${configFile}.lock`);
 }
 
 /** Like `editConfig`, for a caller who holds the lock. */
@@ -55,14 +71,26 @@ export function editLockedConfig(
   directory: string,
   edit: (text: string) => string,
   dryRun = false,
-  commit: Commit = (write) => write(),
+  commit?: Commit,
 ): EditedConfig {
+  const plan = (before: string): EditedConfig => {
+    const after = edit(before);
+    return { farm: parseFarm(after, directory), before, after };
+  };
+  return applyPlan(directory, plan, dryRun, commit);
+}
+
+function applyPlan<Edited extends EditedConfig>(
+  directory: string,
+  plan: (text: string) => Edited,
+  dryRun: boolean,
+  commit: Commit = (write) => write(),
+): Edited {
   const path = join(directory, configFile);
   for (let attempt = 0; attempt < maxAttempts; attempt++) {
     const bytes = readInput(path);
-    const before = editableText(bytes, directory);
-    const after = edit(before);
-    const edited = { farm: parseFarm(after, directory), before, after };
+    const edited = plan(editableText(bytes, directory));
+    const { before, after } = edited;
     if (dryRun) return edited;
     if (after !== before && !readInput(path).equals(bytes)) continue;
     const write = (): void => {

@@ -1,11 +1,10 @@
 // Merges a machine list into farm.yaml for `farm node import`, adding and updating nodes.
 import { FarmError } from '../../base/errors.ts';
-import { parseFarm } from '../config/config.ts';
 import type { Farm } from '../config/farm.ts';
 import { type AddedNodes, addedNodes, insertPlanned, type Planned, planNodes } from './add-nodes.ts';
 import { assertDataMovable, moveNodeData } from './change-nodes.ts';
 import { isServed } from './control-client.ts';
-import { type Approve, editApprovedConfig } from './edit-config.ts';
+import { type Approve, editFarm } from './edit-config.ts';
 import { type Difference, knownMachines, updatedNode } from './known-machines.ts';
 import type { NewNode } from './node-allocator.ts';
 import { changeNodes, nodesAsWritten, renameNodes } from './nodes-text.ts';
@@ -36,8 +35,8 @@ export async function mergeNodes(
   const served = await isServed(directory);
   let merge: Merge = { planned: [], known: [], refused: [] };
   let taken = nothingTaken('');
-  const edit = (text: string): string => {
-    merge = planMerge(parseFarm(text, directory), text, machines, served);
+  const edit = (text: string, farm: Farm): string => {
+    merge = planMerge(farm, text, machines, served);
     onRefused(merge.refused);
     const byName = new Map([
       ...merge.known.map(({ name, machine }) => [machine.name ?? name, machine] as const),
@@ -46,7 +45,7 @@ export async function mergeNodes(
     taken = takeOffers(insertPlanned(changedText(text, merge.known), merge.planned), directory, byName);
     return taken.text;
   };
-  const edited = await editApprovedConfig(directory, edit, dryRun, approve);
+  const edited = await editFarm(directory, edit, dryRun, approve);
   if (!dryRun) moveNodeData(directory, newNames(merge.known));
   const { changes, omissions, notes } = taken;
   const known = merge.known.map((node) => {

@@ -1,5 +1,6 @@
 // Reads users from LDIF (RFC 2849) with RFC 2307 and RFC 2798 attributes.
 
+import { withPlainSpaces } from '../../../base/plain-spacing.ts';
 import { type AccountStatus, dayMs, shadowStatus } from '../../../farm/config/users/account-status.ts';
 import type { Person, Secret, UserProblem } from '../../../farm/users/person.ts';
 import { splitName } from '../import/login-names.ts';
@@ -17,7 +18,7 @@ const personClass = /^(?:posixaccount|inetorgperson|organizationalperson|person|
 export function readLdif(text: string, source: string): UserList {
   const notes: string[] = [];
   const people: Person[] = [];
-  const { entries, damaged } = entriesOf(text, source);
+  const { entries, damaged } = entriesOf(withPlainSpaces(text), source);
   let others = 0;
   // Skip `version: 1` and ldapsearch's trailer.
   for (const entry of entries.filter(({ values }) => values.has('dn'))) {

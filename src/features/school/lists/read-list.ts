@@ -50,6 +50,6 @@ export function readUserList({ bytes, source }: ListFile, options: ListOptions):
 }
 
 function formatOf(text: string): UserListFormat {
-  if (/^dn::? /im.test(text)) return 'ldif';
+  if (/^dn::?[^\S\n]/im.test(text)) return 'ldif';
   return /^[^:,;\t\n]+:[^:\n]*:\d+:\d+:/m.test(text) ? 'passwd' : 'csv';
 }
