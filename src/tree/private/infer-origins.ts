@@ -4,7 +4,7 @@ import { type Base, type BaseObject, basePath, firstOverlayId, firstPrivateId, r
 import { absent, baseDigest, unknown, unknownDirectory } from '../digest.ts';
 import { type Edit, findEdits, isInPlace } from './edits.ts';
 import { originOf } from './origins.ts';
-import { baseAt, objectOf, type Root } from './root.ts';
+import { baseAt, isShadowed, objectOf, plainName, type Root } from './root.ts';
 import { type Origin, type PrivateObject, permissionKeys, unknownValue } from './rows.ts';
 
 export interface StoredBase {
@@ -19,7 +19,7 @@ export type ImageHistory = (version: string) => readonly StoredBase[];
 /** Changes a rebased state that is not being served. Returns true if it has added anything. */
 export function* inferOrigins(root: Root, history: readonly StoredBase[]): Steps<boolean> {
   const { state } = root;
-  let hasChanged = yield* inferOverrides(root, history);
+  let hasChanged = [yield* addWhiteouts(root), yield* inferOverrides(root, history)].includes(true);
   for (const edit of yield* findEdits(root, (each) => mayHide(root, each))) {
     const origin = yield* inferredOrigin(root, edit, history);
     if (origin === undefined) continue;
@@ -28,6 +28,20 @@ export function* inferOrigins(root: Root, history: readonly StoredBase[]): Steps
     else state.set({ ...copy, origin: origin.digest });
     hasChanged = true;
   }
+  return hasChanged;
+}
+
+/** Format 1 has no whiteout for a file that was replaced and then removed. */
+function* addWhiteouts(root: Root): Steps<boolean> {
+  const { state, base } = root;
+  let hasChanged = false;
+  yield* forEach(state.dropped, (id) => {
+    const object = base.object(id);
+    if (object === undefined || !state.objects.has(object.parent) || isShadowed(root, object)) return;
+    if (state.names.get(object.parent)?.has(plainName(object))) return;
+    state.apply({ whiteout: [object.parent, plainName(object)] });
+    hasChanged = true;
+  });
   return hasChanged;
 }
 

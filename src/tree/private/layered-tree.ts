@@ -23,7 +23,9 @@ import { overridesAfter } from './origins.ts';
 import { roundUpToBlocks } from './private-state.ts';
 import { checkQuota, maxWriteGrowth, objectBytes, spaceWithin } from './quota.ts';
 import { copiedUp } from './reconcile.ts';
+import { baseEntry } from './root.ts';
 import type { PrivateObject } from './rows.ts';
+import { isSillyName } from './silly-renames.ts';
 import { maxCopyBytes } from './sparse-copy.ts';
 
 /** Maximum hard link count, as on ext4. */
@@ -127,9 +129,9 @@ export class LayeredTree extends LayeredReader implements Tree {
       content === 'base' ? this.sourceOf(id) : await this.sourceFor(id, content, size),
       size,
     );
-    const put = { ...object, ...copy, size };
-    await this.store.commit([{ put }]);
-    return put;
+    await this.store.commit([{ put: { ...object, ...copy, size } }]);
+    // The commit has added the origin.
+    return { ...this.privateObject(id), ...copy };
   }
 
   private sourceOf(id: ObjectId): Content {
@@ -294,8 +296,9 @@ export class LayeredTree extends LayeredReader implements Tree {
       if (isDirectory && this.isWithin(to, id)) throw new TreeError('INVAL', 'a directory cannot be moved into itself');
       const changes: Change[] = [];
       if (target !== undefined) changes.push(this.replaceTarget(from, target, isDirectory));
+      const copy = moved.content === 'base' && !isSillyName(newName) ? await this.copyIfItFits(moved) : {};
       changes.push(
-        { put: { ...moved, parent: to, ctime: this.times.now() } },
+        { put: { ...moved, ...copy, parent: to, ctime: this.times.now() } },
         this.removeEntry(from, name),
         this.addEntry(to, newName, id),
       );
@@ -305,6 +308,19 @@ export class LayeredTree extends LayeredReader implements Tree {
       else changes.push(this.touchDirectory(from, -lost), this.touchDirectory(to, gained));
       await this.store.commit(changes);
     });
+  }
+
+  /**
+   * A renamed file becomes the node's own, or it would change and vanish with the image's. Renaming must work on a full
+   * disk too, and then it does stay the image's.
+   */
+  private async copyIfItFits({ id, size }: PrivateObject): Promise<Partial<PrivateObject>> {
+    try {
+      return await this.store.copy(await this.sourceFor(id, 'base', size), size);
+    } catch (error) {
+      if (error instanceof TreeError && (error.code === 'DQUOT' || error.code === 'NOSPC')) return {};
+      throw error;
+    }
   }
 
   /** Returns the change that removes a rename's target. Throws the errors of rename(2). */
@@ -329,7 +345,7 @@ export class LayeredTree extends LayeredReader implements Tree {
 
   private removeEntry(directory: ObjectId, written: Name): Change {
     const name = this.canonicalName(directory, written);
-    return this.findInBase(directory, name) === undefined
+    return baseEntry(this.store.root, directory, name) === undefined
       ? { unname: [directory, name] }
       : { whiteout: [directory, name] };
   }

@@ -136,7 +136,12 @@ class Rebaser {
   private copyName(oldDirectory: ObjectId, name: Name, { id: old, cookie }: Entry, origin: Origin | undefined): void {
     const directory = this.newId(oldDirectory);
     const id = this.newId(old);
-    if (directory === undefined || id === undefined) return;
+    if (directory === undefined) return;
+    if (id === undefined) {
+      // What the vanished file had replaced stays removed.
+      if (origin !== undefined) this.to.apply({ whiteout: [directory, name], origin });
+      return;
+    }
     this.to.apply({ name: [directory, name, id, cookie], origin });
     if (old < firstPrivateId) this.named.add(id);
   }

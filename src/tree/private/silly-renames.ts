@@ -6,6 +6,10 @@ import { type Name, type ObjectId, type Tree, TreeError } from '../tree.ts';
 /** Linux uses the fileid and a counter, in hex (fs/nfs/unlink.c). */
 const sillyNamePattern = /^\.nfs[0-9a-f]{24}$/;
 
+export function isSillyName(name: Name): boolean {
+  return name[0] === '.' && sillyNamePattern.test(name);
+}
+
 export class SillyRenames {
   private readonly entries = new Map<string, readonly [directory: ObjectId, name: Name]>();
 
@@ -14,7 +18,7 @@ export class SillyRenames {
   }
 
   onNameAdded(directory: ObjectId, name: Name): void {
-    if (name[0] === '.' && sillyNamePattern.test(name)) this.entries.set(`${directory}/${name}`, [directory, name]);
+    if (isSillyName(name)) this.entries.set(`${directory}/${name}`, [directory, name]);
   }
 
   onNameRemoved(directory: ObjectId, name: Name): void {
