@@ -1,0 +1,218 @@
+// The rules of docs/images/private-trees.md on a plain map of paths. A path is always a file or always a directory.
+import { type Item, isBelow, parentOf } from './node.ts';
+
+const keys = ['mode', 'uid'] as const;
+type Permissions = Partial<Record<(typeof keys)[number], number | undefined>>;
+
+type Verdict = 'content' | 'permissions' | 'copy' | undefined;
+
+interface Change {
+  /** An `edited` path is still the image's; an `own` one is not. */
+  readonly how: 'edited' | 'own' | 'removed';
+  item: Item;
+  /** What the image had when the node changed the content. */
+  seen?: string | undefined;
+  /** The image's permissions when the node set its own, or replaced the path. */
+  set?: Permissions | undefined;
+  /** An edited directory that the node has made. */
+  isMade?: boolean;
+}
+
+export class PlainModel {
+  private image: ReadonlyMap<string, Item>;
+  private readonly changes = new Map<string, Change>();
+
+  constructor(image: ReadonlyMap<string, Item>) {
+    this.image = image;
+  }
+
+  private showsImage(directory: string): boolean {
+    return (
+      directory === '' ||
+      (this.below(directory) !== undefined && (this.changes.get(directory)?.how ?? 'edited') === 'edited')
+    );
+  }
+
+  private below(path: string): Item | undefined {
+    return this.showsImage(parentOf(path)) ? this.image.get(path) : undefined;
+  }
+
+  private content(path: string): string | undefined {
+    const item = this.below(path);
+    if (item === undefined || item.text !== undefined) return item?.text;
+    const inside = [...this.image].filter(([each]) => each !== path && isBelow(each, path));
+    return `directory ${inside.map(([each, { text, mode }]) => `${each} ${text} ${mode}`).sort()}`;
+  }
+
+  get(path: string): Item | undefined {
+    const change = this.changes.get(path);
+    return change?.how === 'removed' ? undefined : (change?.item ?? this.below(path));
+  }
+
+  items(): Map<string, Item> {
+    const paths = [...new Set([...this.image.keys(), ...this.changes.keys()])];
+    return new Map(paths.flatMap((path) => this.entry(path)));
+  }
+
+  private entry(path: string): readonly (readonly [string, Item])[] {
+    const item = this.get(path);
+    return item === undefined ? [] : [[path, item]];
+  }
+
+  private edited(path: string, item: Item): Change {
+    const change = this.changes.get(path) ?? { how: 'edited', item, set: {} };
+    this.changes.set(path, change);
+    return change;
+  }
+
+  write(path: string, text: string): void {
+    const item = this.get(path);
+    const change = item && this.edited(path, item);
+    if (change === undefined) this.put(path, { text, mode: 0o644, uid: 0 });
+    else change.item = { ...change.item, text };
+    if (change?.how === 'edited') change.seen ??= this.content(path);
+  }
+
+  /** Makes or replaces a path, or with `removed` hides it. */
+  put(path: string, item: Item, how: Change['how'] = 'own'): void {
+    const earlier = this.changes.get(path);
+    const below = this.below(path);
+    if (earlier !== undefined && earlier.how !== 'edited') {
+      const isDirectory = item.text === undefined;
+      const set = earlier.seen === undefined && isDirectory ? undefined : earlier.set;
+      this.changes.set(path, { how, item, seen: earlier.seen, set });
+    } else {
+      const set = below && { mode: below.mode, uid: below.uid, ...earlier?.set };
+      this.changes.set(path, { how, item, seen: earlier?.seen ?? this.content(path), set });
+    }
+  }
+
+  remove(path: string): void {
+    const item = this.get(path);
+    if (item !== undefined && this.below(path) !== undefined) this.put(path, item, 'removed');
+    else this.changes.delete(path);
+    this.drop((each) => each !== path && isBelow(each, path));
+  }
+
+  private drop(isDropped: (path: string) => boolean): void {
+    for (const path of [...this.changes.keys()].filter(isDropped)) this.changes.delete(path);
+  }
+
+  change(path: string, key: (typeof keys)[number], value: number): void {
+    const item = this.get(path);
+    if (item === undefined || item[key] === value) return;
+    const change = this.edited(path, item);
+    const below = this.below(path);
+    change.item = { ...item, [key]: value };
+    if (change.how === 'edited')
+      change.set = { ...change.set, [key]: value === below?.[key] ? undefined : below?.[key] };
+    else if (change.seen === undefined && change.set !== undefined)
+      change.set = { ...change.set, [key]: change.set[key] ?? item[key] };
+  }
+
+  update(image: ReadonlyMap<string, Item>): void {
+    const before = this.items();
+    const lost = [...before.keys()].filter((path) => !image.has(path) && this.below(path) !== undefined);
+    const wasEdited = lost.filter((path) => (this.changes.get(path)?.how ?? 'edited') === 'edited');
+    this.image = image;
+    for (const path of wasEdited.sort().reverse()) this.lose(path, before.get(path));
+    for (const path of [...this.changes.keys()].sort()) this.follow(path);
+  }
+
+  /** What the image no longer has stays only if the node has written it, or in it. */
+  private lose(path: string, item: Item | undefined): void {
+    const change = this.changes.get(path);
+    const isUsed = [...this.changes].some(([each, { how }]) => parentOf(each) === path && how !== 'removed');
+    if (item === undefined || !(isUsed || change?.isMade || change?.seen !== undefined))
+      this.drop((each) => isBelow(each, path));
+    else if (item.text === undefined) this.changes.set(path, { how: 'own', item, set: { ...change?.set } });
+    else {
+      const set = { mode: change?.set?.mode ?? item.mode, uid: change?.set?.uid ?? item.uid };
+      this.changes.set(path, { how: 'own', item, seen: change?.seen, set });
+    }
+  }
+
+  private follow(path: string): void {
+    const below = this.below(path);
+    let change = this.changes.get(path);
+    if (below === undefined || change === undefined) return;
+    const { how, item, seen } = change;
+    if (how === 'own' && item.text === undefined && seen === undefined) {
+      const set = change.set ?? { mode: item.mode === 0o755 ? undefined : 0o755, uid: item.uid === 0 ? undefined : 0 };
+      change = { how: 'edited', item, set, isMade: true };
+      this.changes.set(path, change);
+    }
+    if (change.how !== 'edited') return;
+    const { set } = change;
+    const [mode = 0, uid = 0] = keys.map((key) => (set?.[key] === undefined ? below[key] : item[key]));
+    change.item = { text: seen === undefined ? below.text : item.text, mode, uid };
+  }
+
+  private verdict(path: string, change: Change): Verdict {
+    const { how, seen } = change;
+    const [below, now] = [this.below(path), this.content(path)];
+    const isStale = (how !== 'edited' || seen !== undefined) && seen !== now;
+    if (how === 'removed') return isStale && below !== undefined ? 'content' : undefined;
+    return this.verdictOfItem(path, change, isStale);
+  }
+
+  private verdictOfItem(path: string, { how, item, seen, set }: Change, isStale: boolean): Verdict {
+    const [below, now] = [this.below(path), this.content(path)];
+    const was = (key: (typeof keys)[number]) => set?.[key] ?? (how === 'edited' ? below?.[key] : undefined);
+    const differing = keys.filter((key) => item[key] !== below?.[key]);
+    const isContested = below !== undefined && differing.some((key) => was(key) !== below[key]);
+    const ofPermissions = isContested ? 'permissions' : undefined;
+    if (!isStale && (!isContested || how === 'edited')) return ofPermissions;
+    const [isOld, isNew] = [seen, now].map((text) => item.text !== undefined && item.text === text);
+    if (how === 'edited' && (isOld || isNew)) return ofPermissions ?? 'copy';
+    if ((isOld && differing.every((key) => item[key] === was(key))) || (isNew && differing.length === 0)) return 'copy';
+    return isNew || !isStale ? ofPermissions : 'content';
+  }
+
+  private judged(...verdicts: readonly string[]): readonly string[] {
+    const all = [...this.changes].filter(([path, change]) => verdicts.includes(this.verdict(path, change) ?? ''));
+    return all.map(([path]) => path).sort();
+  }
+
+  conflicts(): readonly string[] {
+    return this.judged('content', 'permissions');
+  }
+
+  boot(): void {
+    for (const path of this.judged('copy')) {
+      const change = this.changes.get(path);
+      if (change?.how === 'edited') change.seen = undefined;
+      else this.changes.delete(path);
+      this.follow(path);
+    }
+  }
+
+  /** Returns false if a directory above the path hides the image's version. */
+  revert(top: string): boolean {
+    if (this.image.has(top) && this.below(top) === undefined) return false;
+    this.drop((path) => isBelow(path, top));
+    return true;
+  }
+
+  revertConflicts(): void {
+    const ofContent = this.judged('content');
+    for (const path of this.judged('permissions')) {
+      const change = this.changes.get(path);
+      if (change?.how !== 'edited') this.drop((each) => isBelow(each, path));
+      else change.set = {};
+      this.follow(path);
+    }
+    for (const path of ofContent) this.drop((each) => isBelow(each, path));
+  }
+
+  keep(): void {
+    for (const path of this.conflicts()) {
+      const [change, below] = [this.changes.get(path), this.below(path)];
+      if (change === undefined) continue;
+      const isEdited = change.how === 'edited';
+      if (!isEdited || change.seen !== undefined) change.seen = this.content(path);
+      const set = keys.filter((key) => !isEdited || change.set?.[key] !== undefined).map((key) => [key, below?.[key]]);
+      change.set = below && Object.fromEntries(set);
+    }
+  }
+}
