@@ -34,6 +34,7 @@ const levels = [
   ['agent/jobs/balancing', 'agent/jobs/ordinary-checkpoints'],
   ['agent', 'farm/config'],
   ['farm/edit', 'farm/disks'],
+  ['farm/managed'],
   ['farm/published', 'farm/import'],
   ['farm/machines'],
   ['farm/images'],

@@ -19,6 +19,7 @@ import { deviceFindings } from '../../farm/explain/doctor-devices.ts';
 import { diskFindings, mayBeStalling, stallSeconds } from '../../farm/explain/doctor-disks.ts';
 import { gatherFacts } from '../../farm/explain/doctor-facts.ts';
 import { forgetFindings } from '../../farm/explain/doctor-forget.ts';
+import { managedFileFindings } from '../../farm/explain/doctor-managed.ts';
 import { disruptionFindings, nodeFindings } from '../../farm/explain/doctor-nodes.ts';
 import { ineffectiveImageFindings, ineffectiveOverlayFindings } from '../../farm/explain/doctor-overlays.ts';
 import { localBootFindings, shimFindings } from '../../farm/explain/doctor-own-system.ts';
@@ -89,6 +90,7 @@ export function doctorCommand(features: readonly Feature[]): Command {
         ...ineffectiveOverlayFindings(farm, trial),
         ...ineffectiveImageFindings(farm, trial),
         ...deviceFindings(farm, trial),
+        ...(await managedFileFindings(farm)),
         ...storedImages(directory).flatMap(({ versions }) => versions.flatMap(imageSecretFindings)),
         ...pendingIdChangeFindings(farm, nodes, recordedVersions),
         ...shimFindings(farm),

@@ -6,6 +6,7 @@ import type { Farm } from '../config/farm.ts';
 import { readServerAccounts } from '../config/users/server-account-files.ts';
 import { withServerAccounts } from '../config/users/server-accounts.ts';
 import { followEdits } from '../edit/history/follow-edits.ts';
+import { rememberGivenLines } from '../managed/given-lines.ts';
 import { type FarmOverlay, renderFarmOverlay } from './farm-overlay.ts';
 import { hostKeys } from './host-keys.ts';
 import { type PackedList, packList } from './packed-list.ts';
@@ -50,6 +51,7 @@ export function readFarm(request: FarmReadRequest): FarmReading {
   return {
     ...overlay,
     faults,
+    warnings: [...overlay.warnings, ...(keepsHistory ? rememberGivenLines(directory, overlay.files) : [])],
     farm,
     trustInFile: loaded.trust,
     accountWarnings: found?.warnings ?? [],

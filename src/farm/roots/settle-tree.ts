@@ -8,6 +8,7 @@ import { isAtOrBelow, type Root } from '../../tree/private/root.ts';
 import { dropCopies, forgetChanges, keptPaths } from '../../tree/updates/boot.ts';
 import type { TreeConflict } from '../../tree/updates/conflicts.ts';
 import type { Node } from '../config/farm.ts';
+import { isManaged } from '../managed/managed-files.ts';
 
 export interface OpenTree {
   readonly node: Node;
@@ -40,5 +41,8 @@ export async function settleAtBoot({ node, store, tree }: OpenTree, clock: Clock
 export function outlastsBoot({ parts }: TreeConflict, root: Root, node: Node): boolean {
   const except = exceptions(node);
   const kept = except && keptPaths(root, except);
-  return parts.some(({ edit }) => kept?.some((top) => isAtOrBelow(edit.path, top)) ?? true);
+  return parts.some(
+    ({ edit: { path, below } }) =>
+      !isManaged(path.slice(1), below) && (kept?.some((top) => isAtOrBelow(path, top)) ?? true),
+  );
 }

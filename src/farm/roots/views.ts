@@ -28,6 +28,7 @@ import { findShared, firstSharedOwner, type SharedPath } from '../config/shared.
 import { mountable, trustOf } from '../config/trust.ts';
 import { imageHistory } from '../images/image-history.ts';
 import type { Images, ImageVersion } from '../images/images.ts';
+import { enforceManagedFiles } from '../managed/managed-files.ts';
 import type { FollowedFarm, Published } from '../published/live.ts';
 import { holdJournals, isHeld } from './backup-hold.ts';
 import {
@@ -45,6 +46,8 @@ import { SharedTrees } from './shared-trees.ts';
 import { TreeTaskQueue } from './tree-work.ts';
 
 const holdPollIntervalMs = 1000;
+/** Twice the time for which a node trusts its cache of a file (acregmax in nfs(5)). */
+const cacheLifeMs = 120_000;
 
 interface View {
   readonly node: Node;
@@ -65,6 +68,7 @@ export class NodeViews implements NfsExports {
   private readonly privateFiles: OpenFiles;
   private readonly preloads: Preloads;
   private readonly boots = new Loads<void>();
+  private readonly repeats = new Map<string, NodeJS.Timeout>();
   private isClosed = false;
   private readonly fileCache = new FileCache();
   /** The disk that all private trees are on. */
@@ -143,7 +147,20 @@ export class NodeViews implements NfsExports {
 
   private async settleAtBoot(node: Node): Promise<void> {
     const view = this.open.get(node.name);
-    if (view !== undefined) await settleAtBoot({ ...view, node }, this.clock, this.log);
+    if (view === undefined) return;
+    await settleAtBoot({ ...view, node }, this.clock, this.log);
+    await this.enforce(node.name, view.store);
+  }
+
+  /** Does it again later, since until then the node can write back an old version from its cache. */
+  private enforce(name: string, store: PrivateStore): Promise<void> {
+    const enforce = async () => {
+      if (this.open.get(name)?.store === store)
+        await enforceManagedFiles(this.live.published.farm, store, this.clock, this.log);
+    };
+    clearTimeout(this.repeats.get(name));
+    this.repeats.set(name, setTimeout(() => this.isClosed || this.enqueue(name, enforce), cacheLifeMs).unref());
+    return enforce();
   }
 
   readonly view = (owner: number, generation: number, client: Ipv4): ServedTree | undefined => {
@@ -269,6 +286,7 @@ export class NodeViews implements NfsExports {
     const { imageFiles, fileCache, clock, disk } = this;
     const tree = new LayeredTree({ store, client, imageFiles, fileCache, clock, disk, quota });
     this.open.set(node.name, { node, version, store, tree, client });
+    await this.enforce(node.name, store);
   }
 
   private republish(published: Published): void {
@@ -300,6 +318,7 @@ export class NodeViews implements NfsExports {
       await this.release(view);
       throw error;
     }
+    await this.enforce(name, view.store);
   }
 
   /** Closes a view; the next request reopens it. */
@@ -386,6 +405,7 @@ export class NodeViews implements NfsExports {
     this.watcher.close();
     await this.work.finished();
     clearInterval(this.holding);
+    for (const timer of this.repeats.values()) clearTimeout(timer);
     await this.imageFiles.close();
     await Promise.all([this.shared.close(), ...[...this.open.values()].map(({ store }) => store.close())]);
     this.open.clear();

@@ -137,7 +137,7 @@ function refreshed(object: PrivateObject, below: BaseObject | undefined): Privat
       return { ...common, size: below.size, mtime: nextTime(object.mtime) };
     case 'file':
       return object.content === 'base'
-        ? { ...common, size: below.size, mtime: below.mtime }
+        ? { ...common, size: below.size, atime: below.atime, mtime: below.mtime }
         : { ...object, below: below.ctime };
     default:
       return { ...common, size: below.size, mtime: below.mtime, target: below.target, device: below.device };

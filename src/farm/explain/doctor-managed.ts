@@ -1,0 +1,38 @@
+// Reports the files of nodes that keep farm.yaml from holding there, as the server last found them.
+import { FarmError, systemCode } from '../../base/errors.ts';
+import type { Farm } from '../config/farm.ts';
+import { foldNames } from '../config/host-range.ts';
+import { readGivenLines } from '../managed/given-lines.ts';
+import { readNotices } from '../managed/notices.ts';
+import type { Finding } from './finding.ts';
+
+const check = "nodes' files";
+
+export async function managedFileFindings({
+  directory,
+  nodes,
+}: Pick<Farm, 'directory' | 'nodes'>): Promise<readonly Finding[]> {
+  const bySays = new Map<string, { readonly remedy: string; readonly names: string[] }>();
+  for (const { name } of nodes) {
+    for (const { says, remedy } of readNotices(directory, name)) {
+      const known = bySays.get(says) ?? { remedy, names: [] };
+      known.names.push(name);
+      bySays.set(says, known);
+    }
+  }
+  const ofNodes = [...bySays].map(
+    ([says, { remedy, names }]): Finding => ({ check, state: 'warn', says: `${foldNames(names)}: ${says}`, remedy }),
+  );
+  return [...(await recordFindings(directory)), ...ofNodes];
+}
+
+async function recordFindings(directory: string): Promise<readonly Finding[]> {
+  try {
+    await readGivenLines(directory);
+    return [];
+  } catch (error) {
+    if (error instanceof FarmError) return [{ check, state: 'warn', says: error.message, remedy: error.hint }];
+    if (systemCode(error) === 'EACCES') return []; // only the server's user can read it
+    throw error;
+  }
+}

@@ -1,0 +1,79 @@
+// Remembers every line that the overlays have had in the files of line-rules.ts. That tells the farm's former lines
+// from a node's own, however the node has rewritten its copy, and however long it was switched off.
+
+import { readFileSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import * as z from 'zod';
+import { unlessMissing } from '../../base/disk/async-fs.ts';
+import { errorMessage, FarmError, systemCode, unlessGone } from '../../base/errors.ts';
+import type { OverlayFile } from '../../tree/graft.ts';
+import { parseTaggedName, rankTag, type TagClient } from '../../tree/tags/tags.ts';
+import { stateDirectory } from '../config/directory.ts';
+import { writeRecord } from '../edit/history/records.ts';
+import { lineRules } from './line-rules.ts';
+import { trimmedLines } from './merge-lines.ts';
+
+/** `files` has the lines by the overlay's path, tag included. */
+const recordSchema = z.object({ version: z.literal(1), files: z.record(z.string(), z.array(z.string())) });
+
+export type GivenLines = ReadonlyMap<string, readonly string[]>;
+
+function recordPath(directory: string): string {
+  return join(stateDirectory(directory), 'given-lines.json');
+}
+
+function parseRecord(path: string, text: string | undefined): Map<string, readonly string[]> {
+  try {
+    return new Map(text === undefined ? [] : Object.entries(recordSchema.parse(JSON.parse(text)).files));
+  } catch (error) {
+    if (!(error instanceof SyntaxError || error instanceof z.ZodError)) throw error;
+    const hint = 'get it back with farm restore, or delete it; farm then forgets which keys were revoked until now';
+    throw new FarmError('private.given-lines', `${path} is damaged`, hint, error);
+  }
+}
+
+/** Throws `private.given-lines` and system errors. */
+export async function readGivenLines(directory: string): Promise<GivenLines> {
+  const path = recordPath(directory);
+  return parseRecord(path, await unlessMissing(readFile(path, 'utf8')));
+}
+
+/** Call before any node sees `overlay`. Returns a warning if the record cannot be kept. */
+export function rememberGivenLines(directory: string, overlay: readonly OverlayFile[]): readonly string[] {
+  const path = recordPath(directory);
+  try {
+    const files = parseRecord(
+      path,
+      unlessGone(() => readFileSync(path, 'utf8')),
+    );
+    if (addLines(files, overlay)) writeRecord(path, { version: 1, files: Object.fromEntries(files) });
+    return [];
+  } catch (error) {
+    if (!(error instanceof FarmError) && systemCode(error) === undefined) throw error;
+    const hint = error instanceof FarmError ? error.hint : 'check the disk';
+    return [`the keys, hosts and mounts that nodes get are not recorded: ${errorMessage(error)}; ${hint}`];
+  }
+}
+
+/** Returns true if any line was new. */
+function addLines(files: Map<string, readonly string[]>, overlay: readonly OverlayFile[]): boolean {
+  let hasGrown = false;
+  for (const { path, body } of overlay) {
+    if (body.kind !== 'bytes' || !lineRules.has(path.split('$$')[0] ?? '')) continue;
+    const known = files.get(path) ?? [];
+    const lines = new Set([...known, ...trimmedLines(body.bytes.toString('latin1'))]);
+    hasGrown ||= lines.size > known.length;
+    files.set(path, [...lines]);
+  }
+  return hasGrown;
+}
+
+/** Returns the lines of all versions of the file at `path` whose tags fit the client. */
+export function linesGivenTo(given: GivenLines, path: string, client: TagClient): ReadonlySet<string> {
+  const fits = (stored: string): boolean => {
+    const tagged = stored.startsWith(`${path}$$`) ? parseTaggedName(basename(stored)) : undefined;
+    return stored === path || (tagged !== undefined && rankTag(tagged.tag, client) !== undefined);
+  };
+  return new Set([...given].flatMap(([stored, lines]) => (fits(stored) ? lines : [])));
+}

@@ -1,0 +1,118 @@
+// Lists the files in which both the farm and a node write lines, and judges a node's line against the farm's. Pure.
+
+/** The farm's side of a file. All lines are trimmed. */
+export interface FarmLines {
+  readonly current: readonly string[];
+  /** The current lines, and all that this node may have been given earlier. */
+  readonly ever: ReadonlySet<string>;
+  /** The node's copy is older than the record of given lines, so any line in it may be the farm's. */
+  readonly isUnrecorded: boolean;
+}
+
+export type Verdict =
+  | { readonly kind: 'own' | 'revoked' }
+  /** A key that may be the node's own, or one that was revoked. */
+  | { readonly kind: 'unconfirmed' }
+  /** `rest` is the part of the line that still holds. */
+  | { readonly kind: 'overridden'; readonly rest?: string };
+
+export interface LineRule {
+  /** Matches the comment that begins the built-in file, in any version. */
+  readonly header?: RegExp;
+  /** A line that is left in the file lets somebody log in. */
+  readonly grantsAccess?: true;
+  /** Returns the judge of those lines of the node that are no comments. */
+  readonly judge: (farm: FarmLines) => (line: string) => Verdict;
+}
+
+const own: Verdict = { kind: 'own' };
+
+export function isComment(line: string): boolean {
+  return /^\s*(#|$)/.test(line);
+}
+
+function fields(line: string): readonly string[] {
+  return isComment(line) ? [] : line.trim().split(/\s+/);
+}
+
+/** A key is known by its base64 text, whatever options and comment it has (sshd(8), AUTHORIZED_KEYS FILE FORMAT). */
+function keysIn(line: string): readonly string[] {
+  return isComment(line) ? [] : (line.match(/AAAA[A-Za-z0-9+/]{20,}/g) ?? []);
+}
+
+const authorizedKeys: LineRule = {
+  header: /^# `ssh_keys` of farm\.yaml\./,
+  grantsAccess: true,
+  judge: ({ ever, isUnrecorded }) => {
+    const given = new Set([...ever].flatMap(keysIn));
+    return (line) => {
+      if (keysIn(line).some((key) => given.has(key))) return { kind: 'revoked' };
+      return isUnrecorded ? { kind: 'unconfirmed' } : own;
+    };
+  },
+};
+
+/** Overrides the node's lines that have the subject of one of the farm's. */
+function bySubject(subjectOf: (line: string) => string | undefined): LineRule['judge'] {
+  return ({ current }) => {
+    const taken = new Set(current.flatMap((line) => subjectOf(line) ?? []));
+    return (line) => (taken.has(subjectOf(line) ?? '') ? { kind: 'overridden' } : own);
+  };
+}
+
+/** Swap has no mount point (fstab(5)). */
+function mountPoint(line: string): string | undefined {
+  const [, point] = fields(line);
+  return point?.startsWith('/') ? `/${point.split('/').filter(Boolean).join('/')}` : undefined;
+}
+
+/** The options by which the lines for `shared` and `mounts` are known in a copy without a record. */
+const generatedMount = /(mountport=2049,hard|\s_netdev),x-systemd\.mount-timeout=2min/;
+
+const fstab: LineRule = {
+  header: /^# (`shared` and `mounts` of farm\.yaml\.|The root is mounted by the initramfs; this is what)/,
+  judge: (farm) => {
+    const judge = bySubject(mountPoint)(farm);
+    return (line) => (farm.isUnrecorded && generatedMount.test(line) ? { kind: 'overridden' } : judge(line));
+  },
+};
+
+function hostEntry(line: string): { readonly address: string; readonly names: readonly string[] } {
+  const [address = '', ...names] = fields(line.replace(/#.*/, ''));
+  return { address, names };
+}
+
+/** Resolvers return all addresses of a name, so the farm's lines do not win by coming first (host.conf(5), multi). */
+const hosts: LineRule = {
+  judge: ({ current }) => {
+    const subject = (address: string, name: string) => `${address.includes(':') ? 6 : 4} ${name.toLowerCase()}`;
+    const entries = current.map(hostEntry);
+    const taken = new Set(entries.flatMap(({ address, names }) => names.map((name) => subject(address, name))));
+    const pairs = new Set(entries.flatMap(({ address, names }) => names.map((n) => `${address} ${n.toLowerCase()}`)));
+    return (line) => {
+      const { address, names } = hostEntry(line);
+      const left = names.filter(
+        (name) => !taken.has(subject(address, name)) || pairs.has(`${address} ${name.toLowerCase()}`),
+      );
+      if (left.length === names.length) return own;
+      return left.length === 0 ? { kind: 'overridden' } : { kind: 'overridden', rest: `${address}\t${left.join(' ')}` };
+    };
+  },
+};
+
+/** Lines with a marker such as `@revoked` have no subject. */
+function knownHost(line: string): string | undefined {
+  const [names, type] = fields(line);
+  return names === undefined || names.startsWith('@') ? undefined : `${names.split(',')[0]} ${type}`;
+}
+
+export const rootKeysPath = 'root/.ssh/authorized_keys';
+
+/** The rules by the path that nodes see. */
+export const lineRules: ReadonlyMap<string, LineRule> = new Map([
+  [rootKeysPath, authorizedKeys],
+  ['etc/fstab', fstab],
+  ['etc/hosts', hosts],
+  ['etc/ssh/ssh_known_hosts', { judge: bySubject(knownHost) }],
+  ['etc/ssh/shosts.equiv', { grantsAccess: true, judge: () => () => own }],
+]);

@@ -1,0 +1,44 @@
+// Keeps what the server could not put right in a node's files, for `farm doctor`. The file is in the directory of the
+// private tree, so a wipe removes it.
+import { readFileSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import * as z from 'zod';
+import { renameAsync, unlessMissing, unlinkAsync, withOpenFile, writeFullyAsync } from '../../base/disk/async-fs.ts';
+import { unlessError } from '../../base/errors.ts';
+import { chownToDirectoryOwnerAsync } from '../../base/files/owner.ts';
+import { privateDirectory } from '../config/directory.ts';
+
+const noticesSchema = z.array(z.object({ says: z.string(), remedy: z.string() }));
+
+/** `says` follows the names of the nodes. */
+export type Notice = z.output<typeof noticesSchema>[number];
+
+function noticesPath(farm: string, node: string): string {
+  return join(privateDirectory(farm, node), 'notices.json');
+}
+
+/** Writes only if they have changed. Throws system errors. */
+export async function storeNotices(farm: string, node: string, notices: readonly Notice[]): Promise<void> {
+  const path = noticesPath(farm, node);
+  const text = notices.length === 0 ? undefined : `${JSON.stringify(notices)}\n`;
+  if (text === (await unlessMissing(readFile(path, 'utf8')))) return;
+  if (text === undefined) return unlinkAsync(path);
+  await withOpenFile(`${path}.new`, 'w', async (fd) => {
+    await chownToDirectoryOwnerAsync(fd, privateDirectory(farm, node));
+    await writeFullyAsync(fd, Buffer.from(text), 0);
+  });
+  await renameAsync(`${path}.new`, path);
+}
+
+/** Only the server's user can read private trees; others get no notices. */
+export function readNotices(farm: string, node: string): readonly Notice[] {
+  const path = noticesPath(farm, node);
+  const text = unlessError(['ENOENT', 'ENOTDIR', 'EACCES'], () => readFileSync(path, 'utf8'));
+  try {
+    return text === undefined ? [] : noticesSchema.parse(JSON.parse(text));
+  } catch (error) {
+    if (!(error instanceof SyntaxError || error instanceof z.ZodError)) throw error;
+    return [{ says: `${path} is damaged`, remedy: 'restart the node, and the server writes it again' }];
+  }
+}
