@@ -122,6 +122,23 @@ test('a disk with other data is untouched until it is wiped, and one that is not
   expect(digestsOfOtherDisks().split('\n')[1]).toBe(digests.split('\n')[1]);
 });
 
+test("disks with the kernel's names keep their mount points in the other order, also one that 0.4.0 set up", async () => {
+  const table = 'a /dev/one 0 ext4 /scratch\\nb /dev/two 0 ext4 /more\\n';
+  const startAs = (one: string, two: string) =>
+    n1(`ln -sf ${one} /dev/one; ln -sf ${two} /dev/two; farm-disk start 2>&1; cat /scratch/file /more/file`);
+  await n1(`echo more > /more/file; umount /scratch /more; printf '${table}' > /etc/farm/disks`);
+  await n1('e2label /dev/vda2 farm-scratch; swapoff /dev/vda1; swaplabel -L farm-swap /dev/vda1');
+  await n1('tune2fs -M "" -L "farm-$(echo /dev/two | sha256sum | cut -c 1-7)" /dev/vdb1');
+  expect(await startAs('vdb', 'vda')).toBe('kept\nmore');
+  expect(await n1('e2label /dev/vda2')).toMatch(/^farm-[0-9a-f]{7}$/);
+});
+
+test('a network mount that fails is tried again, though no target has failed', async () => {
+  await n1('systemctl stop data.mount; mount --bind /bin/false /usr/sbin/mount.nfs; systemctl start data.mount; true');
+  expect(await n1('systemctl is-active data.mount; umount -i -l /usr/sbin/mount.nfs')).toBe('failed');
+  expect(await n1('for i in $(seq 60); do test -e /data/hello || sleep 1; done; cat /data/hello')).toBe('hello');
+});
+
 test('the root survives a restart of systemd-networkd, and the loss of its first cable', async () => {
   const write = 'date > /root/mark && sync /root/mark && cat /sys/class/net/boot/bonding/active_slave';
   expect(await n1(`systemctl stop systemd-networkd.socket systemd-networkd; ${write}`)).toBe('eth0');

@@ -1,6 +1,7 @@
-// Warns about what an edit of nodes has made wrong: colliding addresses, unknown file servers and overlay files.
+// Warns about what an edit of nodes has made wrong: colliding addresses, unknown file servers, disks and overlays.
 import { addressWarnings } from '../../farm/config/addresses/collisions.ts';
 import type { ConfigWarning } from '../../farm/config/config-warning.ts';
+import { diskNameWarnings } from '../../farm/config/devices/disk-names.ts';
 import type { Farm } from '../../farm/config/farm.ts';
 import type { EditedFarm } from '../../farm/edit/edit-config.ts';
 import { trialOverlay } from '../../farm/published/farm-overlay.ts';
@@ -12,12 +13,14 @@ import { builtinOverlays } from '../package.ts';
 /** Only overlay errors change the exit status. */
 export function warnOfEdit(directory: string, edited: EditedFarm): void {
   warnOfAddresses(edited);
+  warnOfDiskNames(edited);
   warnOfOverlayErrors(directory, edited);
 }
 
 export function printDryRun(edited: EditedFarm): void {
   printConfigDiff(edited);
   warnOfAddresses(edited);
+  warnOfDiskNames(edited);
 }
 
 export function printWarning({ says, remedy }: ConfigWarning): void {
@@ -30,6 +33,10 @@ function warnOfAddresses({ farm, previous }: EditedFarm): void {
   if (warnings.length === 0) return;
   const known = new Set([...addressWarnings(previous), ...nameWarnings(previous)].map(({ says }) => says));
   for (const warning of warnings) if (!known.has(warning.says)) printWarning(warning);
+}
+
+function warnOfDiskNames({ farm, previous }: EditedFarm): void {
+  for (const warning of diskNameWarnings(farm, previous)) printWarning(warning);
 }
 
 function nameWarnings(farm: Farm): readonly ConfigWarning[] {

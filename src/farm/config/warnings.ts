@@ -4,6 +4,7 @@ import { FarmError } from '../../base/errors.ts';
 import { type BootPlan, isIpxeSyntax, kernelCommandLine } from '../../boot/plan.ts';
 import { addressWarnings } from './addresses/collisions.ts';
 import type { ConfigWarning } from './config-warning.ts';
+import { diskNameWarnings } from './devices/disk-names.ts';
 import type { Farm, Node } from './farm.ts';
 
 /** The selector for all nodes. */
@@ -23,6 +24,7 @@ export function configWarnings(farm: Farm): readonly ConfigWarning[] {
     ...ipxeWarnings(farm),
     ...ignoredArgumentWarnings(farm),
     ...addressWarnings(farm),
+    ...diskNameWarnings(farm),
   ];
 }
 

@@ -73,6 +73,11 @@ nodes:
     expect(written().disks).toEqual({ sda: { device: '/dev/sda', swap: '512m', scratch: '/scratch', format: 'xfs' } });
   });
 
+  it('warns once of a disk name that can change', async () => {
+    expect(await lab.take(warewulf('', disk))).toMatch(/disks of n1: \/dev\/sda can be another disk.*\n.*by-path/);
+    expect(await lab.take(warewulf('', disk))).not.toContain('by-path');
+  });
+
   it('loses only the swap partition in a sealed farm', async () => {
     configure('sealed: true');
     expect(await take(warewulf('', disk))).toMatch(/filesystem swap: .*sealed/);

@@ -79,3 +79,13 @@ it('warns of kernel arguments for another initramfs', () => {
     { says: "kernel_args of node n1: farm's initramfs ignores ip=dhcp", remedy: expect.stringContaining('interfaces') },
   ]);
 });
+
+it.each([
+  ['/dev/sda', true],
+  ['/dev/nvme0n1', true],
+  ['/dev/disk/by-path/pci-0000:00:17.0-ata-1', false],
+  ['/dev/mapper/stripe', false],
+])('warns of the disk %s: %s', (device, warns) => {
+  const warnings = configWarnings(farmWith(`disks: { a: { device: "${device}", scratch: /a } }`));
+  expect(warnings.map(({ says }) => says.split(' can ')[0])).toEqual(warns ? [`disks of n[1,9]: ${device}`] : []);
+});
