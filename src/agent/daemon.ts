@@ -30,6 +30,7 @@ import {
 import { chooseMap, tablePath } from './membership/map-source.ts';
 import { type Membership, startMembership } from './membership/member.ts';
 import { identifySelf, type Self } from './membership/own-node.ts';
+import { type MountWatcher, watchMounts } from './missing-mounts.ts';
 import { ownFacts } from './own-facts.ts';
 import { type Peers, startPeers } from './peers.ts';
 import { reportComposer } from './reports/own-report.ts';
@@ -84,6 +85,7 @@ export class Agent {
   private readonly stopping = new AbortController();
 
   // Services, in the order in which they start. A node outside any cluster has no membership, reporter or peers.
+  private mounts: MountWatcher | undefined;
   private discovery: RunningDiscovery | undefined;
   private map: MapWatcher | undefined;
   private membership: Membership | undefined;
@@ -179,6 +181,7 @@ export class Agent {
   private async startServices(mapFile: MapFile | undefined): Promise<void> {
     const { settings, config, state, log } = this;
     void this.seal?.keys.refresh();
+    this.mounts = await watchMounts(log, () => this.reporter?.poke());
     if (mapFile === undefined) this.discovery = await this.discoverNodes();
     const file = mapFile ?? discoveredMap(this.discovery);
     const self =
@@ -409,6 +412,7 @@ export class Agent {
     void this.seal?.keys.refresh();
     void this.map?.poll();
     void this.alwaysOn?.poll();
+    void this.mounts?.poll();
   }
 
   private currentReport({ id, address }: Self): AgentReport {
@@ -421,6 +425,7 @@ export class Agent {
       stage: this.stage,
       system: this.system.word,
       failedUnits: this.system.failedUnits,
+      missingMounts: this.mounts?.missing,
       image: this.settings.booted.image,
       linkSpeed: linkSpeed(address),
       takesJobs: migration !== undefined,

@@ -105,6 +105,11 @@ test('a container runs', async () => {
   expect(await on('n2', line)).toBe('inside');
 });
 
+test('a user runs a container, in which there are other users', async () => {
+  const run = 'podman run --user=33 box /busybox id -u';
+  expect(await on('n2', `runuser -l ann -c 'podman import -q /data/box.tar box > /dev/null && ${run}'`)).toBe('33');
+});
+
 test('the inventory has the nodes under their tags', () => {
   expect(read('inventory.ini')).toBe(
     '[nodes]\nn1 ansible_host=10.11.0.11\n[gpu]\nn1\n[nodes]\nn2 ansible_host=10.11.0.12\n',

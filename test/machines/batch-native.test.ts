@@ -74,6 +74,18 @@ describe('the queue', () => {
     await expect.poll(() => queue.root('sinfo -h -n n2 -o %m'), timeout).toBe('900');
   });
 
+  it("drains a node while it lacks a mount, and leaves an administrator's drain", async () => {
+    queue.told.n1 = { missingMounts: ['/data'] };
+    queue.told.n2 = { ...queue.told.n2, missingMounts: ['/data'] };
+    await states().toBe('n1 drained farm: /data is not mounted\nn2 drained farm: /data is not mounted');
+    await queue.root('scontrol update NodeName=n2 State=drain Reason=fan');
+    queue.told.n2 = { ...queue.told.n2, missingMounts: [] };
+    queue.told.n1 = {};
+    await states().toBe('n1 idle none\nn2 drained fan');
+    await queue.root('scontrol update NodeName=n2 State=resume Reason=none');
+    await states().toBe(bothIdle);
+  });
+
   it('includes custom lines, and keeps the last good ones if one is invalid', async () => {
     const good = 'PartitionName=short Nodes=n1 MaxTime=5\n';
     queue.addToSlurmConf(good);

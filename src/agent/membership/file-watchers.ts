@@ -177,7 +177,7 @@ export function watchMapFile(options: MapWatcherOptions): MapWatcher {
 }
 
 /** Skips calls while the previous one is pending, e.g. on an unresponsive NFS server. */
-function oneAtATime(act: () => Promise<void>): () => Promise<void> {
+export function oneAtATime(act: () => Promise<void>): () => Promise<void> {
   let busy = false;
   return async () => {
     if (busy) return;

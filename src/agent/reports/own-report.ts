@@ -17,6 +17,7 @@ export type OwnPart = Pick<
   | 'stage'
   | 'system'
   | 'failedUnits'
+  | 'missingMounts'
   | 'linkSpeed'
   | 'takesJobs'
   | 'people'

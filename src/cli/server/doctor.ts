@@ -14,6 +14,7 @@ import { type DiskActivity, diskActivityPath, noDiskActivity, readDiskActivity }
 import { diskHolding, missingDisks, servedParts } from '../../farm/disks/missing.ts';
 import { callServer, parseControlResponse } from '../../farm/edit/control-client.ts';
 import { diagnose } from '../../farm/explain/doctor.ts';
+import { containerFindings } from '../../farm/explain/doctor-containers.ts';
 import { cpuFindings } from '../../farm/explain/doctor-cpus.ts';
 import { deviceFindings } from '../../farm/explain/doctor-devices.ts';
 import { diskFindings, mayBeStalling, stallSeconds } from '../../farm/explain/doctor-disks.ts';
@@ -91,6 +92,7 @@ export function doctorCommand(features: readonly Feature[]): Command {
         ...ineffectiveImageFindings(farm, trial),
         ...deviceFindings(farm, trial),
         ...(await managedFileFindings(farm)),
+        ...containerFindings(farm, trial),
         ...storedImages(directory).flatMap(({ versions }) => versions.flatMap(imageSecretFindings)),
         ...pendingIdChangeFindings(farm, nodes, recordedVersions),
         ...shimFindings(farm),

@@ -26,6 +26,7 @@ const readAgent = objectSchema({
   /** Number of logged-in users. */
   loggedIn: optional(integer),
   failedUnits: optional(listOf(all, text)),
+  missingMounts: optional(listOf(all, text)),
 });
 export type AgentSummary = ReturnType<typeof readAgent>;
 

@@ -147,6 +147,7 @@ function summary(report: AgentReport | undefined): AgentSummary | undefined {
     counts,
     hardware,
     image: report.image,
+    missingMounts: report.missingMounts,
     loggedIn: people?.length,
   };
 }

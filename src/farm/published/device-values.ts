@@ -42,8 +42,26 @@ export function interfaceValues(farm: Farm, node: Node): readonly { readonly nam
   });
 }
 
-export function storageValues({ mounts, disks }: Profile): { readonly mounts: object; readonly disks: object } {
+interface StorageValues {
+  readonly mounts: object;
+  readonly disks: object;
+  readonly neededMounts: object;
+  readonly scratch: string | undefined;
+}
+
+/** With these options of fstab(5) and systemd.mount(5), a file system is mounted only when somebody asks for it. */
+const onDemandOptions = ['noauto', 'x-systemd.automount'];
+
+export function storageValues({ shared, mounts, disks }: Profile): StorageValues {
+  const atBoot = mounts.filter(({ options = [] }) => !options.some((option) => onDemandOptions.includes(option)));
+  const scratches = disks.flatMap(({ scratch }) => scratch ?? []);
   return {
+    neededMounts: [
+      ...shared.map(({ path }) => ({ path, kind: 'network' })),
+      ...atBoot.map(({ name }) => ({ path: name, kind: 'network' })),
+      ...scratches.map((path) => ({ path, kind: 'disk' })),
+    ],
+    scratch: scratches[0],
     // A mount must follow the one that it lies in.
     mounts: mounts
       .toSorted((a, b) => (a.name < b.name ? -1 : 1))

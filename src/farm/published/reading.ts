@@ -6,6 +6,7 @@ import type { Farm } from '../config/farm.ts';
 import { readServerAccounts } from '../config/users/server-account-files.ts';
 import { withServerAccounts } from '../config/users/server-accounts.ts';
 import { followEdits } from '../edit/history/follow-edits.ts';
+import { subordinateRanges } from '../edit/history/subordinate-ranges.ts';
 import { rememberGivenLines } from '../managed/given-lines.ts';
 import { type FarmOverlay, renderFarmOverlay } from './farm-overlay.ts';
 import { hostKeys } from './host-keys.ts';
@@ -41,6 +42,7 @@ export function readFarm(request: FarmReadRequest): FarmReading {
   const written = { ...loaded, trust: trust ?? loaded.trust };
   const found = readServerAccounts(written, accounts);
   const farm = found === undefined ? written : withServerAccounts(written, found);
+  const { warnings: rangeWarnings } = subordinateRanges(farm, keepsHistory);
   const keys = hostKeys(directory, key);
   const overlay = renderFarmOverlay({ farm, directory, builtinOverlays, key, hostKey: keys.of, before });
   keys.save();
@@ -55,7 +57,7 @@ export function readFarm(request: FarmReadRequest): FarmReading {
     farm,
     trustInFile: loaded.trust,
     accountWarnings: found?.warnings ?? [],
-    historyWarnings,
+    historyWarnings: [...historyWarnings, ...rangeWarnings],
   };
 }
 

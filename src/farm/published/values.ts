@@ -10,7 +10,9 @@ import { openmosixLines } from '../config/openmosix-setting.ts';
 import { type HostKey, hostKeySeed, hostKeyText, publicPoint } from '../config/ssh-keys.ts';
 import { trustOf } from '../config/trust.ts';
 import type { UserAccount } from '../config/users/accounts.ts';
+import { firstIdOf } from '../config/users/subordinate-ids.ts';
 import { mergeVars } from '../config/vars.ts';
+import { subordinateRanges } from '../edit/history/subordinate-ranges.ts';
 import { hasNetworkFiles, interfaceValues, storageValues } from './device-values.ts';
 
 /**
@@ -27,6 +29,8 @@ export function templateValues(
   const server = serverName(farm);
   const trust = trustOf(farm);
   const networkFiles = hasNetworkFiles(farm);
+  // `readFarm` reports the warnings.
+  const { ranges } = subordinateRanges(farm, false);
   const ofCore = {
     name: farm.name,
     ...(farm.domain === '' ? {} : { domain: farm.domain }),
@@ -47,14 +51,14 @@ export function templateValues(
     vars: farmVars(farm),
     nodes: nodesValues(farm, key, hostKey),
     networks: farm.networks.map((network) => networkValues(network, trust)),
-    users: farm.users.map((user) => userValues(trust.accountForNodes(user))),
+    users: farm.users.map((user) => userValues(trust.accountForNodes(user), ranges.get(user.uid))),
     groups: farm.groups,
     memberships: farm.users.flatMap((user) => user.groups.map((group) => ({ user: user.name, group }))),
   };
 }
 
 /** Returns a user's template values. Nodes get nothing that features add, and no password or keys of a locked account. */
-function userValues(user: UserAccount): { readonly name: string } {
+function userValues(user: UserAccount, range: number | undefined): { readonly name: string } {
   const { name, uid, gid, fullName, home, shell, groups, password, mustChangePassword, quota, locked, expires } = user;
   const values = { name, uid, gid, home, shell, groups, sshKeys: locked ? [] : user.sshKeys };
   return {
@@ -62,6 +66,7 @@ function userValues(user: UserAccount): { readonly name: string } {
     ...(fullName !== undefined && { fullName }),
     ...(password !== undefined && !locked && { password }),
     ...(mustChangePassword && { mustChangePassword }),
+    ...(range !== undefined && { subordinateId: firstIdOf(range) }),
     ...(quota !== undefined && { quota }),
     ...(locked && { locked }),
     ...(expires !== undefined && { expires, expiresMicroseconds: `${Date.parse(expires)}000` }),
@@ -102,7 +107,7 @@ function nodesValues(farm: Farm, key: Buffer, hostKey: (node: string) => HostKey
     memoized((by: Profile) => ntpServers([by.options, of.options, farm.options])),
   );
   return farm.nodes.map((node) => {
-    const { shared, homes, openmosix, mounts, disks } = profile(node.profile);
+    const { shared, homes, openmosix, mounts, disks, neededMounts, scratch } = profile(node.profile);
     const values = {
       name: node.name,
       fqdn: fqdn(farm, node),
@@ -118,6 +123,7 @@ function nodesValues(farm: Farm, key: Buffer, hostKey: (node: string) => HostKey
       interfaces: interfaceValues(farm, node),
       mounts,
       disks,
+      neededMounts,
       shared,
       homes,
       openmosix,
@@ -129,6 +135,7 @@ function nodesValues(farm: Farm, key: Buffer, hostKey: (node: string) => HostKey
       machineId: machineId(key, node),
       sshHostKey: hostKey(node.name),
     };
+    if (scratch !== undefined) Object.assign(values, { scratch });
     const ownKey = trust.ownKey(key, node);
     if (ownKey !== undefined) Object.assign(values, { key: ownKey.toString('latin1') });
     return node.mac === undefined ? values : Object.assign(values, { mac: node.mac });

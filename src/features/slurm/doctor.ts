@@ -12,7 +12,7 @@ import type { DoctorCheck } from '../../feature.ts';
 import { accountClashes } from './accounts.ts';
 import { confLines } from './conf-lines.ts';
 import { describeHardwareLoss, hardwareOfNode, readKnownHardware } from './known-hardware.ts';
-import { isRoutineReason, type SlurmNode } from './node-states.ts';
+import { isMountReason, isRoutineReason, type SlurmNode } from './node-states.ts';
 import { batchPaths } from './paths.ts';
 import { type Refusal, readBatchProblems, refusalTtlMs } from './problems.ts';
 import { isSlurmctldUp, slurmNodes } from './slurm.ts';
@@ -142,8 +142,14 @@ function drainedFindings(nodes: readonly SlurmNode[], withLostHardware: Readonly
   return [...reasons].map((reason) => {
     const drained = nodes.filter((node) => node.reason === reason).map(({ name }) => name);
     const names = foldNames(drained);
+    const says = `${names}: the node takes no jobs: ${reason}`;
+    if (isMountReason(reason))
+      return warning(
+        says,
+        `if that is new in farm.yaml, restart the node; otherwise see why with: farm ssh ${names} -- systemctl status --failed`,
+      );
     return warning(
-      `${names}: the node takes no jobs: ${reason}`,
+      says,
       drained.every((name) => withLostHardware.has(name))
         ? `repair the PC, or accept its present hardware with: farm batch accept ${names}`
         : `see the details with: scontrol show node ${names}`,

@@ -38,13 +38,21 @@ export function stateChange(
   const isOurs = currentReason?.startsWith(reasonPrefix) === true;
   const isLeftOver = rebootReasons.test(currentReason ?? '') && !states.includes('reboot_requested');
   if (currentReason !== undefined && !isOurs && !isLeftOver && !slurmReasons.test(currentReason)) return undefined;
-  if (['powering_up', 'powering_down', 'reboot_issued'].some((state) => states.includes(state))) return undefined;
-  const reason = reasonFor(slurm, status, known, setting);
+  const isStarting = states.includes('powering_up') || states.includes('reboot_issued');
+  // A start does not end while slurmd waits for a mount.
+  if (states.includes('powering_down') || (isStarting && mountReason(status) === undefined)) return undefined;
+  const reason = mountReason(status) ?? reasonFor(slurm, status, known, setting);
   // Slurm drains a node that registers with too little hardware, and never resumes it by itself.
   const isResolved = (isOurs || currentReason?.startsWith('Low ') === true) && !states.includes('invalid_reg');
   // Resuming would cancel the reboot.
   if (reason === undefined) return isResolved && !states.includes('reboot_requested') ? { to: 'resume' } : undefined;
   return reason === currentReason ? undefined : { to: 'drain', reason };
+}
+
+function mountReason(status: NodeStatus): string | undefined {
+  const paths = status.agent?.missingMounts ?? [];
+  if (paths.length === 0 || !isReporting(status)) return undefined;
+  return `${reasonPrefix}${paths.join(', ')} ${paths.length === 1 ? 'is' : 'are'} not mounted`;
 }
 
 function reasonFor(
@@ -71,6 +79,11 @@ function reasonFor(
   if (loss !== undefined) return `${reasonPrefix}${loss}`;
   if (givesWay && (agent.loggedIn ?? 0) > 0) return inUseReason;
   return cluster?.facts.flags.block === true ? `${reasonPrefix}blocked by mosctl` : undefined;
+}
+
+/** Returns true if the node was drained for a missing mount. */
+export function isMountReason(reason: string): boolean {
+  return reason.startsWith(`${reasonPrefix}/`);
 }
 
 /** Returns true if the node is merely off, booting, waiting for its reboot or in use. */

@@ -64,6 +64,21 @@ it.each([
     'farm: did not boot when it was woken; farm status says kernel',
   ],
   ['down+drain', 'farm: did not boot when it was woken; farm status says kernel', up(), both, 'resume'],
+  ['mixed', undefined, up({ missingMounts: ['/data'] }), plain, 'farm: /data is not mounted'],
+  ['down', 'Not responding', up({ missingMounts: ['/a', '/b'] }), plain, 'farm: /a, /b are not mounted'],
+  ['idle+drain', 'fan', up({ missingMounts: ['/data'] }), plain, undefined],
+  ['idle+drain', 'farm: /data is not mounted', at('up'), plain, undefined],
+  ['idle+drain', 'farm: /data is not mounted', up(), plain, 'resume'],
+  ['allocated+powering_up', undefined, up({ missingMounts: ['/a'] }), both, 'farm: /a is not mounted'],
+  [
+    'down+drain+reboot_issued',
+    'Reboot ASAP : reboot issued',
+    up({ missingMounts: ['/a'] }),
+    plain,
+    'farm: /a is not mounted',
+  ],
+  ['down+drain', 'farm: /a is not mounted : reboot timed out', up(), plain, 'resume'],
+  ['down+reboot_issued', undefined, { ...up({ missingMounts: ['/a'] }), stage: 'leaving' }, plain, undefined],
 ] as const)('a node in Slurm state %s (%s), case %#', (states, reason, status, setting, wanted) => {
   const change = stateChange({ name: 'n1', states: states.split('+'), reason }, status, hardware, setting);
   expect(change?.to === 'drain' ? change.reason : change?.to).toBe(wanted);

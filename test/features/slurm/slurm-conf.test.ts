@@ -10,6 +10,7 @@ import { batchFirewallFindings } from '../../../src/features/slurm/doctor.ts';
 import { withSlurm } from '../../../src/features/slurm/recipe.ts';
 import { slurmFiles } from '../../../src/features/slurm/slurm-conf.ts';
 import { loadRecipe } from '../../../src/image/recipe.ts';
+import { rackYaml } from '../../support/rack-yaml.ts';
 import { serviceText } from '../../support/server-units.ts';
 
 function farmWith(batch: string) {
@@ -126,7 +127,8 @@ describe('`batch` in farm.yaml', () => {
   it('gives nodes the queue’s key and units only when set', () => {
     const paths = (batch: string) =>
       trialOverlay(farmWith(batch), '/nonexistent', builtinOverlays).files.map(({ path }) => path);
-    const ofQueue = (path: string): boolean => /^etc\/.*(munge|slurm|batch|resumable)/.test(path);
+    const ofQueue = (path: string): boolean =>
+      /^etc\/.*(munge|slurm|batch|resumable|needed-mounts|join-queue)/.test(path);
     expect(paths('').filter(ofQueue)).toEqual([]);
     expect(paths('batch: slurm')).toEqual(
       expect.arrayContaining(['etc/farm/munge.key', 'etc/systemd/system/slurmd.service.d/farm.conf$$HOST=n3$$']),
@@ -180,4 +182,16 @@ it("the doctor names Slurm's ports if the farm has both a queue and a firewall",
   );
   expect(batchFirewallFindings(farmWith('batch: slurm'), [])).toEqual([]);
   expect(batchFirewallFindings(farmWith(''), ['policy drop'])).toEqual([]);
+});
+
+it('tells a node which mounts its jobs need', () => {
+  const mounts = ['nofail', 'noauto', 'x-systemd.automount'].map(
+    (option) => `/${option}: { from: "nas:/a", options: ${option} }`,
+  );
+  const keys = `mounts: { ${mounts.join(', ')} }, disks: { a: { device: /dev/sda, scratch: /fast } }`;
+  const farm = parseFarm(`${rackYaml('', keys)}batch: slurm\n`, '/nonexistent');
+  const lists = trialOverlay(farm, '/nonexistent', builtinOverlays).files.flatMap(({ path, body }) =>
+    path.startsWith('etc/farm/needed-mounts') && body.kind === 'bytes' ? body.bytes.toString() : [],
+  );
+  expect(lists).toEqual(['/home network\n/nofail network\n/fast disk\n', '/home network\n']);
 });

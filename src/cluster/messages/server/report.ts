@@ -35,6 +35,7 @@ export const maxReportedMembers = 64;
 export const maxSeenMembers = 200;
 
 export const maxFailedUnits = 16;
+export const maxMissingMounts = 4;
 
 export const maxReportedUsers = 32;
 export const maxReportedJobs = 200;
@@ -43,6 +44,9 @@ const maxCpuFeatures = 200;
 
 /** Per systemd.unit(5); safe to print on a terminal. */
 export const unitNamePattern: RegExp = /^[\w:.@\\-]{1,255}$/;
+
+/** The mount points that farm.yaml allows; safe to print on a terminal. */
+export const mountPointPattern: RegExp = /^\/[\w.+@/-]{1,1023}$/;
 
 /** `agent`: the agent is running; `up`: systemd has finished booting; `leaving`: the agent is stopping. */
 export const stages = ['agent', 'up', 'leaving'] as const;
@@ -99,6 +103,8 @@ export const readReport = objectSchema({
   /** The version of the image that the node has booted: `debian-13/4f2a90cc1b7e`. */
   image: optional(textMatching(/^[\w.-]{1,100}\/[0-9a-f]{12}$/)),
   failedUnits: optional(listOf(maxFailedUnits, textMatching(unitNamePattern))),
+  /** For the batch queue: the first mount points of farm.yaml at which nothing is mounted. */
+  missingMounts: optional(listOf(maxMissingMounts, textMatching(mountPointPattern))),
   /** True once the agent can run jobs. */
   takesJobs: optional(flag),
   /** In Mbit/s, if known. */
