@@ -124,12 +124,13 @@ test('a disk with other data is untouched until it is wiped, and one that is not
 
 test("disks with the kernel's names keep their mount points in the other order, also one that 0.4.0 set up", async () => {
   const table = 'a /dev/one 0 ext4 /scratch\\nb /dev/two 0 ext4 /more\\n';
-  const startAs = (one: string, two: string) =>
-    n1(`ln -sf ${one} /dev/one; ln -sf ${two} /dev/two; farm-disk start 2>&1; cat /scratch/file /more/file`);
-  await n1(`echo more > /more/file; umount /scratch /more; printf '${table}' > /etc/farm/disks`);
+  // The wipe has restarted this unit, which would mount the disks again.
+  await n1('systemctl stop farm-disks; echo more > /more/file');
+  await n1(`umount /scratch /more && printf '${table}' > /etc/farm/disks`);
   await n1('e2label /dev/vda2 farm-scratch; swapoff /dev/vda1; swaplabel -L farm-swap /dev/vda1');
-  await n1('tune2fs -M "" -L "farm-$(echo /dev/two | sha256sum | cut -c 1-7)" /dev/vdb1');
-  expect(await startAs('vdb', 'vda')).toBe('kept\nmore');
+  await n1('e2label /dev/vdb1 "farm-$(echo /dev/two | sha256sum | cut -c 1-7)"');
+  await n1('ln -s vdb /dev/one; ln -s vda /dev/two');
+  expect(await n1('farm-disk start 2>&1; cat /scratch/file /more/file')).toBe('kept\nmore');
   expect(await n1('e2label /dev/vda2')).toMatch(/^farm-[0-9a-f]{7}$/);
 });
 
