@@ -113,6 +113,9 @@ export const lineRules: ReadonlyMap<string, LineRule> = new Map([
   [rootKeysPath, authorizedKeys],
   ['etc/fstab', fstab],
   ['etc/hosts', hosts],
+  // useradd(8) writes these for every local account.
+  ['etc/subuid', { judge: () => () => own }],
+  ['etc/subgid', { judge: () => () => own }],
   ['etc/ssh/ssh_known_hosts', { judge: bySubject(knownHost) }],
   ['etc/ssh/shosts.equiv', { grantsAccess: true, judge: () => () => own }],
 ]);

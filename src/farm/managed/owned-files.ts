@@ -12,6 +12,7 @@ const ownedFiles: readonly string[] = [
   'etc/farm/interfaces',
   'etc/farm/mounts',
   'etc/farm/must-change-password',
+  'etc/farm/needed-mounts',
   'etc/farm/shared',
   'etc/farm/users',
   'etc/pam.d/farm-auth',

@@ -314,3 +314,19 @@ it('nothing is written for a node that has left these files alone, or has only a
   await node.boot();
   expect(stored()).toEqual(before);
 });
+
+it.each(['/etc/subuid', '/etc/subgid'])(
+  "gives the farm's present users their lines in a node's own %s",
+  async (file) => {
+    const node = await ServedNode.start({});
+    await node.newImage({ [file.slice(1)]: '' });
+    await node.boot();
+    await node.replace(file, 'local:100000:65536\n');
+    await node.configure({ more: 'users: { ann: { uid: 1000 } }' });
+    expect(await node.read(file)).toBe('ann:2147483648:65536\nlocal:100000:65536\n');
+    // useradd sorts the lines, and renames a new file.
+    await node.replace(file, 'local:100000:65536\nother:165536:65536\nann:2147483648:65536\n');
+    await node.configure({ more: 'users: { bob: { uid: 1001 } }' });
+    expect(await node.read(file)).toBe('bob:2147549184:65536\nlocal:100000:65536\nother:165536:65536\n');
+  },
+);

@@ -15,7 +15,7 @@ import { makeImage } from '../../support/made-image.ts';
 
 const builtin = fileURLToPath(new URL('../../../templates/root', import.meta.url));
 /** The other templates would only take time. */
-const usedTemplates = /^(\/etc(\/farm(\/users.*)?|\/(fstab|hosts|pam\.d|ssh|userdb).*)?|\/root.*)?$/;
+const usedTemplates = /^(\/etc(\/farm(\/users.*)?|\/(fstab|hosts|pam\.d|ssh|sub[ug]id|userdb).*)?|\/root.*)?$/;
 
 /** Returns a public key that farm.yaml accepts. */
 export function publicKey(name: string): string {
