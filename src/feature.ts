@@ -36,6 +36,8 @@ export interface Feature extends ConfigFeature {
 export interface CommandEntry extends HelpLine {
   /** Set if the command changes the farm, or relies on one of its disks. */
   readonly needs?: Needs;
+  /** The subcommands, or the command itself, that can cause or end conflicts. They say which they have caused. */
+  readonly affectsConflicts?: readonly string[];
   readonly load: () => Promise<(features: readonly Feature[]) => Command>;
 }
 

@@ -16,6 +16,7 @@ export const coreCommands: Readonly<Record<string, CommandEntry>> = {
     group: 'FIRST STEPS',
     summary: 'build, import and select node images',
     needs: { parts: ['images'], reading: ['list', 'verify', 'diff'] },
+    affectsConflicts: ['build', 'import', 'use', 'rollback', 'copy', 'rename', 'remove', 'shell', 'exec'],
     load: async () => (await import('./images/image.ts')).imageCommand,
   },
   'add-node': {
@@ -43,6 +44,7 @@ export const coreCommands: Readonly<Record<string, CommandEntry>> = {
     group: 'NODES AND USERS',
     summary: 'list, change, import and remove nodes',
     needs: { reading: ['list', 'show', 'export'] },
+    affectsConflicts: ['set', 'import', 'rename', 'remove'],
     load: async () => (await import('./nodes/node.ts')).nodeCommand,
   },
   user: {
@@ -93,12 +95,14 @@ export const coreCommands: Readonly<Record<string, CommandEntry>> = {
     group: 'FILES OF NODES',
     summary: 'manage files and templates layered over the image',
     needs: { parts: ['overlays/root'], writesAnywhere: true, reading: ['list', 'show', 'diff'] },
+    affectsConflicts: ['edit', 'take'],
     load: async () => (await import('./files/overlay.ts')).overlayCommand,
   },
   private: {
     group: 'FILES OF NODES',
     summary: 'manage the files that nodes have written',
-    needs: { parts: ['state/private'], writesAnywhere: true, reading: ['list', 'diff'] },
+    needs: { parts: ['state/private'], writesAnywhere: true, reading: ['list', 'diff', 'conflicts'] },
+    affectsConflicts: ['revert', 'keep', 'wipe'],
     load: async () => (await import('./files/private.ts')).privateCommand,
   },
   explain: {
@@ -156,6 +160,7 @@ export const coreCommands: Readonly<Record<string, CommandEntry>> = {
     group: 'SERVER',
     summary: 'replace the cluster key and the ssh host keys',
     needs: {},
+    affectsConflicts: ['replace-keys'],
     load: async () => (await import('./server/replace-keys.ts')).replaceKeysCommand,
   },
   nginx: {

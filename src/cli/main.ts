@@ -50,12 +50,16 @@ process.stdout.on('error', (error: NodeJS.ErrnoException) => process.exit(error.
 let asJson = false;
 try {
   const program = await farmProgram();
+  let reportConflicts: (() => Promise<void>) | undefined;
   program.hook('preAction', async (_program, command) => {
     asJson = command.opts()['json'] === true;
     if (quickCommands.includes(program.args[0] ?? '')) return;
     await (await import('./preconditions.ts')).checkPreconditions(command, entries, features);
+    if (entries.get(program.args[0] ?? '')?.affectsConflicts?.includes(command.name()) === true)
+      reportConflicts = await (await import('./caused-conflicts.ts')).watchForConflicts(command);
   });
   await program.parseAsync();
+  await reportConflicts?.();
 } catch (error) {
   process.stderr.write(asJson && !(error instanceof CommanderError) ? failureJson(error) : failureText(error));
   process.exitCode = exitStatus(error);

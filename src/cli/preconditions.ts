@@ -35,7 +35,7 @@ export async function checkPreconditions(
 }
 
 /** Some commands work without a farm, and the others report its absence themselves. */
-function farmIfAny(command: Command): string | undefined {
+export function farmIfAny(command: Command): string | undefined {
   try {
     return farmDirectory(command);
   } catch (error) {

@@ -19,7 +19,12 @@ const program = new URL('../farm/worker.js', import.meta.url);
  * A process returns all its memory, whereas malloc keeps 10 to 30 MB of a thread's. But it could outlive a killed
  * server, so the other tasks, which may need to be the only writer, get a thread.
  */
-const processTasks: ReadonlySet<keyof WorkerTasks> = new Set(['readPackedFarm', 'imageFaults', 'changePasswords']);
+const processTasks: ReadonlySet<keyof WorkerTasks> = new Set([
+  'readPackedFarm',
+  'imageFaults',
+  'scanForConflicts',
+  'changePasswords',
+]);
 
 async function runInThread(task: Buffer): Promise<Buffer> {
   const [outcome] = await once(new Worker(program, { workerData: task }), 'message');
@@ -30,10 +35,10 @@ async function runInThread(task: Buffer): Promise<Buffer> {
  * Pauses do not matter to the process, so it collects garbage in the way that needs the least memory. It is detached,
  * so that Ctrl-C at the server's terminal does not fail the task.
  */
-async function runInProcess(task: Buffer): Promise<Buffer> {
+async function runInProcess(task: Buffer, abort: AbortSignal | undefined): Promise<Buffer> {
   const { execArgv, env } = smallProcess();
   const args = ['--single-threaded', '--no-incremental-marking', ...execArgv, fileURLToPath(program)];
-  const child = spawn(process.execPath, args, { env, detached: true });
+  const child = spawn(process.execPath, args, { env, detached: true, signal: abort });
   await once(child, 'spawn');
   child.stdin.on('error', () => {}); // the process ended early; its status is checked below
   child.stdin.end(task);
@@ -46,13 +51,14 @@ async function runInProcess(task: Buffer): Promise<Buffer> {
   return Buffer.concat(outcome);
 }
 
-/** Runs the named task and rethrows its errors. Uses `serialize` to preserve Buffers. */
+/** Runs the named task and rethrows its errors. Uses `serialize` to preserve Buffers. `abort` ends a process. */
 export async function runInWorker<Name extends keyof WorkerTasks>(
   name: Name,
   input: Parameters<WorkerTasks[Name]>[0],
+  abort?: AbortSignal,
 ): Promise<Awaited<ReturnType<WorkerTasks[Name]>>> {
-  const runner = processTasks.has(name) ? runInProcess : runInThread;
-  const bytes = await runner(serialize({ name, input }));
+  const task = serialize({ name, input });
+  const bytes = await (processTasks.has(name) ? runInProcess(task, abort) : runInThread(task));
   const outcome: WorkerOutcome<Awaited<ReturnType<WorkerTasks[Name]>>> = deserialize(bytes);
   if (outcome.kind === 'done') return outcome.result;
   const { error } = outcome;

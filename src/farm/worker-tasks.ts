@@ -1,5 +1,6 @@
 // The tasks that a worker process or thread can run, and their outcome.
 import type { FarmError } from '../base/errors.ts';
+import type { scanForConflicts } from './conflicts/scan-task.ts';
 import type { imageFaults } from './images/image-faults.ts';
 import type { readPackedFarm } from './published/reading.ts';
 import type { changePasswords } from './users/change-passwords.ts';
@@ -9,6 +10,7 @@ import type { makeHomes } from './users/make-homes.ts';
 export interface WorkerTasks {
   readonly readPackedFarm: typeof readPackedFarm;
   readonly imageFaults: typeof imageFaults;
+  readonly scanForConflicts: typeof scanForConflicts;
   readonly changePasswords: typeof changePasswords;
   readonly makeHomes: typeof makeHomes;
   readonly replaceFile: (file: { readonly path: string; readonly text: string }) => void;

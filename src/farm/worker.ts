@@ -14,6 +14,7 @@ const coreTasks: TaskLoaders = {
     return (await import('./published/reading.ts')).readPackedFarm;
   },
   imageFaults: async () => (await import('./images/image-faults.ts')).imageFaults,
+  scanForConflicts: async () => (await import('./conflicts/scan-task.ts')).scanForConflicts,
   async changePasswords() {
     await loadFeatureSettings();
     return (await import('./users/change-passwords.ts')).changePasswords;

@@ -5,7 +5,9 @@ import type { AgentReport } from '../cluster/messages/server/report.ts';
 import type { Farm, Node } from '../farm/config/farm.ts';
 import type { UserAccount } from '../farm/config/users/accounts.ts';
 import { overlayFindings } from '../farm/explain/doctor.ts';
+import { conflictFindings } from '../farm/explain/doctor-conflicts.ts';
 import { nodeFindings } from '../farm/explain/doctor-nodes.ts';
+import { noConflicts } from '../farm/machines/conflict-summary.ts';
 import { type FarmStatus, isReporting } from '../farm/machines/status.ts';
 import { isAway } from '../farm/machines/status-progress.ts';
 import type { NodeStatus } from '../farm/machines/status-response.ts';
@@ -112,7 +114,7 @@ export function roomJson({ machines, strangers: unknownMachines, troubles, place
 }
 
 export function findProblems(
-  { nodes, faults = [], damagedImages = [], problems = [] }: FarmStatus,
+  { nodes, faults = [], damagedImages = [], problems = [], conflicts = noConflicts }: FarmStatus,
   now: number,
 ): readonly Problem[] {
   const images = damagedImages.map(
@@ -121,7 +123,13 @@ export function findProblems(
   const ofFeatures = problems.map(
     ({ check, reason, hint }): Problem => ({ check, state: 'warn', says: reason, remedy: hint }),
   );
-  return [...images, ...nodeFindings(nodes, now), ...overlayFindings(faults), ...ofFeatures];
+  return [
+    ...images,
+    ...nodeFindings(nodes, now),
+    ...overlayFindings(faults),
+    ...conflictFindings(conflicts),
+    ...ofFeatures,
+  ];
 }
 
 function byMessage(troubles: readonly Problem[]): readonly (readonly [string, Problem])[] {

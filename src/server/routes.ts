@@ -33,6 +33,8 @@ export interface RouteParts extends Omit<NodeCallParts, 'release'> {
   readonly nodeServices: NodeServices;
   readonly images: Images;
   readonly status: () => FarmStatus;
+  /** Resolves once the status has the conflicts of earlier changes. */
+  readonly conflictsCaughtUp: () => Promise<void>;
   readonly page: Page;
   readonly deliver: DeliverBootFile;
   /** Resolves to false if the client would be taken for another node. */
@@ -121,9 +123,14 @@ export function farmRoutes(parts: RouteParts): FarmRoutes {
     ofCore,
   );
 
+  const caughtUp = async (path: string): Promise<void> => {
+    await live.caughtUp();
+    if (path === '/status') await parts.conflictsCaughtUp();
+  };
+
   const routes: HttpRoutes = async (request) => {
     const { path, client } = request;
-    if (client === undefined) await Promise.race([live.caughtUp(), delay(reloadTimeoutMs, undefined, { ref: false })]);
+    if (client === undefined) await Promise.race([caughtUp(path), delay(reloadTimeoutMs, undefined, { ref: false })]);
     const named = byName(request);
     if (named !== undefined) return named;
     if (client === undefined) return withFeatures(request);

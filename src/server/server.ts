@@ -26,7 +26,7 @@ interface Running {
 
 async function startServices(wiring: Wiring, options: FarmServerOptions, { core, ofFeatures }: Running): Promise<void> {
   const { only, behindProxy, guards, log } = options;
-  const { context, gate, page, features, imageWatch, homeWatch } = wiring;
+  const { context, gate, page, features, imageWatch, conflictWatch, homeWatch } = wiring;
   const { live, leases } = context;
   const { farm } = live.published;
   const onEachNetwork = async (start: Starter): Promise<void> => {
@@ -51,6 +51,7 @@ async function startServices(wiring: Wiring, options: FarmServerOptions, { core,
 
   live.watch();
   homeWatch.start();
+  conflictWatch.start();
   core.push(watchDisks(live, log), watchMounts(live, log));
   live.onPublish((published) => void prepareLeases(leases, published));
   await imagesChecked;

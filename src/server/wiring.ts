@@ -11,6 +11,7 @@ import type { DhcpExchange } from '../protocols/dhcp/exchange.ts';
 import { pacer } from '../protocols/tftp/pacer.ts';
 import { createBootDelivery, trackDhcpReplies } from './boot-delivery.ts';
 import { bootFiles } from './boot-files.ts';
+import { ConflictWatch } from './conflict-watch.ts';
 import type { FeatureServer, FeatureService, Guard, ServerContext } from './feature-server.ts';
 import { HomeWatch } from './home-watch.ts';
 import { ImageWatch } from './image-watch.ts';
@@ -35,6 +36,7 @@ export class Wiring {
   readonly features: readonly FeatureService[];
   readonly gate: NodeGate;
   readonly imageWatch: ImageWatch;
+  readonly conflictWatch: ConflictWatch;
   readonly homeWatch: HomeWatch;
   readonly page: Page;
   readonly context: ServiceContext;
@@ -49,6 +51,7 @@ export class Wiring {
     this.state = new ServerState(options, (node) => this.gate.hasLiveTunnel(node));
     const { live, images, bootTracker, actions, follower } = this.state;
     this.imageWatch = new ImageWatch(live, images, log);
+    this.conflictWatch = new ConflictWatch(live, options, log);
     this.firmwareBoots = new FirmwareBoots(actions, clock);
     this.trackDhcpReply = trackDhcpReplies({ actions, bootTracker, live, clock }, this.firmwareBoots);
     const nodeServices = new NodeServices({
@@ -98,6 +101,7 @@ export class Wiring {
       live,
       images,
       status: () => this.status(),
+      conflictsCaughtUp: () => this.conflictWatch.caughtUp(),
       page,
       actions,
       bootTracker,
@@ -151,6 +155,7 @@ export class Wiring {
       faults: [...live.faults, ...misplaced],
       damagedImages: damaged,
       ...(problems.length > 0 && { problems }),
+      conflicts: this.conflictWatch.summary,
       ...(live.isRejected && { configRejected: true }),
     };
     return this.features.reduce((described, feature) => feature.describe?.(described) ?? described, status);
@@ -189,6 +194,7 @@ export class Wiring {
     this.state.live.close();
     this.page.close();
     this.imageWatch.close();
+    this.conflictWatch.close();
   }
 
   /** Call this once no request can arrive. NFS reports to the boot tracker, and so stops before it. */

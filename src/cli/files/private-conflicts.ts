@@ -23,6 +23,7 @@ import {
 } from '../../farm/roots/end-conflicts.ts';
 import { runOnServerOrLocally } from '../../farm/roots/server-lock.ts';
 import { selectNodes } from '../../farm/select-nodes.ts';
+import { nodeWords } from '../conflicts-text.ts';
 import { type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
 import { farmDirectory } from '../options.ts';
 import { builtinOverlays } from '../package.ts';
@@ -134,15 +135,6 @@ function showConflicts({ farm, images }: TreeContext, words: readonly string[], 
   const sorted = [...rows.values()].sort((one, other) => (one.path < other.path ? -1 : one.path > other.path ? 1 : 0));
   report(options, sorted, conflictsText);
 }
-
-const nodeWords: Readonly<Record<Conflict['node'], string>> = {
-  changed: 'changed',
-  added: 'added',
-  removed: 'removed',
-  owner: 'another owner',
-  mode: 'another mode',
-  packages: 'other packages',
-};
 
 function conflictsText(rows: readonly ConflictRow[]): string {
   if (rows.length === 0) return process.exitCode === 2 ? '' : 'No conflicts.\n';

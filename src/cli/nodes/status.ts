@@ -14,6 +14,8 @@ import { formatDuration, formatOverlayError, table } from '../text.ts';
 
 const mebibyte = 2 ** 20;
 
+type Paragraph = (status: FarmStatus) => string;
+
 export function statusCommand(features: readonly Feature[]): Command {
   return new Command('status')
     .description('show the boot stage, address and load of every node')
@@ -21,17 +23,33 @@ export function statusCommand(features: readonly Feature[]): Command {
     .option('--json', 'output as JSON')
     .action(async (options: { watch?: boolean; json?: boolean }, command: Command) => {
       const directory = farmDirectory(command);
-      const paragraphs = await loadParts(features.map((feature) => feature.statusText));
-      const text = (status: FarmStatus, now: number): string => statusText(status, now, paragraphs);
-      if (options.watch === true) {
-        const { watchStatus } = await import('./status-watch.ts');
-        return watchStatus({ ask: () => fetchStatus(directory), text, json: options.json === true });
-      }
-      report(options, await fetchStatus(directory), (status) => text(status, Date.now()));
+      const ofFeatures = await loadParts(features.map((feature) => feature.statusText));
+      const ask = (): Promise<FarmStatus> => statusWithConflicts(directory);
+      const status = options.watch === true ? undefined : await ask();
+      const paragraphs = [...(await loadConflictsParagraph(status)), ...ofFeatures];
+      const text = (each: FarmStatus, now: number): string => statusText(each, now, paragraphs);
+      if (status !== undefined) return report(options, status, () => text(status, Date.now()));
+      const { watchStatus } = await import('./status-watch.ts');
+      return watchStatus({ ask, text, json: options.json === true });
     });
 }
 
-function statusText(status: FarmStatus, now: number, paragraphs: readonly ((status: FarmStatus) => string)[]): string {
+/** Without a server, trees are scanned only if something has changed since the last scan. */
+async function statusWithConflicts(directory: string): Promise<FarmStatus> {
+  const status = await fetchStatus(directory);
+  if (status.serving) return status;
+  const { conflictSummary } = await import('../farm-conflicts.ts');
+  return { ...status, conflicts: await conflictSummary(directory, status.nodes) };
+}
+
+/** Most farms have no conflict, and need not load its text. */
+async function loadConflictsParagraph(status?: FarmStatus): Promise<readonly Paragraph[]> {
+  const { count = 0, unchecked = [] } = status?.conflicts ?? {};
+  const isNeedless = status !== undefined && count + unchecked.length === 0;
+  return isNeedless ? [] : [(await import('../conflicts-text.ts')).conflictsParagraph];
+}
+
+function statusText(status: FarmStatus, now: number, paragraphs: readonly Paragraph[]): string {
   const lines = [progressLine(status), loaderProblemText(status)];
   if (!status.serving) lines.push('farm serve is not running; this is what it saw last.\n\n');
   if (status.configRejected === true)

@@ -14,6 +14,7 @@ import { type DiskActivity, diskActivityPath, noDiskActivity, readDiskActivity }
 import { diskHolding, missingDisks, servedParts } from '../../farm/disks/missing.ts';
 import { callServer, parseControlResponse } from '../../farm/edit/control-client.ts';
 import { diagnose } from '../../farm/explain/doctor.ts';
+import { conflictFindings } from '../../farm/explain/doctor-conflicts.ts';
 import { containerFindings } from '../../farm/explain/doctor-containers.ts';
 import { cpuFindings } from '../../farm/explain/doctor-cpus.ts';
 import { deviceFindings } from '../../farm/explain/doctor-devices.ts';
@@ -45,6 +46,7 @@ import { passwordFindings } from '../../farm/users/password-findings.ts';
 import type { Feature } from '../../feature.ts';
 import { packProgram } from '../../image/boot/boot-pack.ts';
 import type { DamagedImage } from '../../image/manifest.ts';
+import { conflictSummary } from '../farm-conflicts.ts';
 import { fetchStatus } from '../farm-status.ts';
 import { farmDirectory } from '../options.ts';
 import { builtinOverlays } from '../package.ts';
@@ -100,6 +102,7 @@ export function doctorCommand(features: readonly Feature[]): Command {
         ...forgetFindings(farm),
         ...ofNodes,
         ...disruptionFindings(status),
+        ...conflictFindings(await conflictSummary(directory, farm.nodes, { isFresh: true })),
         ...cpuFindings(status.cpuKinds ?? []),
         ...ofDisks,
         ...homes,

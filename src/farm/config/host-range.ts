@@ -69,6 +69,11 @@ export function foldNames(names: Iterable<string>): string {
   return [...groups.values()].map(foldGroup).join(',');
 }
 
+/** Returns the names that `foldNames` has folded. */
+export function unfoldNames(folded: string): readonly string[] {
+  return (folded.match(/(?:[^,[]|\[[^\]]*\])+/g) ?? []).flatMap(expandNames);
+}
+
 function numberedName(name: string): Numbered {
   const [, stem = name, digits = ''] = /^(.*?)(\d{1,9})$/s.exec(name) ?? [];
   return { name, stem, digits };

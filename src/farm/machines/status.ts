@@ -4,6 +4,7 @@ import type { AgentReport } from '../../cluster/messages/server/report.ts';
 import type { DamagedImage } from '../../image/manifest.ts';
 import { type Farm, macsOf, type Node } from '../config/farm.ts';
 import type { OverlayProblem } from '../published/farm-overlay.ts';
+import type { ConflictSummary } from './conflict-summary.ts';
 import { isSilent, type SeenMachine } from './observed.ts';
 import { hasRefusedLoader, refusedLoader } from './refused-loaders.ts';
 import type { AgentSummary, MemberReport, NodeStatus, Problem, readStatus } from './status-response.ts';
@@ -18,6 +19,8 @@ export interface FarmStatus extends ReturnType<typeof readStatus> {
   readonly configRejected?: boolean;
   /** Images that nodes cannot boot; absent if no server runs. */
   readonly damagedImages?: readonly DamagedImage[];
+  /** Files that both a node and its image or an overlay have changed. */
+  readonly conflicts?: ConflictSummary;
   /** The problems that a running server and its features have found. */
   readonly problems?: readonly (Problem & { readonly check: string })[];
   /** Messages about skipped lines of `state/observed`; only when no server runs. */

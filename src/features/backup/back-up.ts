@@ -248,6 +248,7 @@ async function backUpState(options: BackupOptions, sources: Sources, tags: reado
       'control.sock',
       'page.sock',
       'page-tokens',
+      'conflicts*',
       'nfs-*.sock',
       'nfs-*.done',
       'private/*/journal',

@@ -1,0 +1,65 @@
+// Tells from the files' metadata alone whether a scan for conflicts is out of date.
+import { createHash } from 'node:crypto';
+import { readdirSync, readlinkSync, type Stats, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { systemCode, unlessError } from '../../base/errors.ts';
+import { listDirectory } from '../../base/files/list-directory.ts';
+import { configFile, imagesDirectory, overlayDirectory, stateDirectory } from '../config/directory.ts';
+
+export function statStamp({ ino, size, ctimeMs }: Stats): string {
+  return `${ino} ${size} ${ctimeMs}`;
+}
+
+/** An error is a state of the file like any other. The scan reports it. */
+function fileStamp(path: string): string {
+  try {
+    const stat = statSync(path, { throwIfNoEntry: false });
+    return stat === undefined ? 'none' : statStamp(stat);
+  } catch (error) {
+    const code = systemCode(error);
+    if (code === undefined) throw error;
+    return code;
+  }
+}
+
+/** Changes with what nodes would boot: farm.yaml, the overlays, the current versions, and farm itself. */
+export function basesStamp(directory: string, builtinOverlays: readonly string[]): string {
+  const images = imagesDirectory(directory);
+  const versions = listDirectory(images).flatMap((name) => {
+    const version = unlessError(['ENOENT', 'ENOTDIR', 'EINVAL', 'EACCES'], () =>
+      readlinkSync(join(images, name, 'current')),
+    );
+    return version === undefined ? [] : `${name}/${version}`;
+  });
+  const files = [join(directory, configFile), ...builtinOverlays].map(fileStamp);
+  const all = [...versions, ...files, ...stampsBelow(overlayDirectory(directory))];
+  return createHash('sha256').update(all.join('\n')).digest('hex');
+}
+
+/** A symlink's target is a path on the nodes, so it is not followed. */
+function stampsBelow(directory: string): readonly string[] {
+  const entries = unlessError(['ENOENT', 'EACCES'], () => readdirSync(directory, { withFileTypes: true })) ?? [];
+  return entries.flatMap((entry) => {
+    const path = join(directory, entry.name);
+    if (entry.isSymbolicLink()) return `${entry.name} -> ${unlessError(['ENOENT'], () => readlinkSync(path))}`;
+    return [`${entry.name} ${fileStamp(path)}`, ...(entry.isDirectory() ? stampsBelow(path) : [])];
+  });
+}
+
+export function treesDirectory(directory: string): string {
+  return join(stateDirectory(directory), 'private');
+}
+
+/** Changes when a private tree is created, wiped, renamed or restored. */
+export function treesStamp(directory: string): string {
+  return fileStamp(treesDirectory(directory));
+}
+
+/** Changes with each write of the node. `trees` is the `treesDirectory`. */
+export function journalStamp(trees: string, node: string): string {
+  return `${node} ${fileStamp(`${trees}/${node}/journal`)}`;
+}
+
+export function nodeOfStamp(stamp: string): string {
+  return stamp.slice(0, stamp.indexOf(' '));
+}

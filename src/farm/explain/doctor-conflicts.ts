@@ -1,0 +1,50 @@
+// Describes the files that both a node and its image have changed, for `farm doctor` and the web UI. Pure.
+import { printable } from '../../base/printable.ts';
+import { unfoldNames } from '../config/host-range.ts';
+import type { ConflictSummary, ShownConflict } from '../machines/conflict-summary.ts';
+import type { NodeFinding } from './doctor-nodes.ts';
+
+/** Returns the commands that show and end all conflicts of a node range, each after its purpose. */
+export function conflictCommands(nodes: string): readonly (readonly [purpose: string, command: string])[] {
+  return [
+    ['see the differences', `farm private conflicts ${nodes} --diff`],
+    ["take the image's version", `farm private revert ${nodes} --conflicts`],
+    ["keep the node's version", `farm private keep ${nodes} --conflicts`],
+  ];
+}
+
+/** Returns the number of conflicts that the summary's groups leave out. */
+export function ungroupedCount({ count, groups }: ConflictSummary): number {
+  return groups.reduce((left, group) => left - group.count, count);
+}
+
+export function conflictFindings(summary: ConflictSummary): readonly NodeFinding[] {
+  const others = ungroupedCount(summary);
+  return [
+    ...summary.groups.map(({ nodes, count, paths }) => {
+      const more = count > paths.length ? ` and ${count - paths.length} more` : '';
+      return finding(
+        nodes,
+        `${nodes}: the node's own version hides an update of ${paths.map(nameOf).join(', ')}${more}`,
+      );
+    }),
+    ...(others === 0
+      ? []
+      : [finding(summary.nodes, `some of ${summary.nodes} have other conflicts, ${others} in all`)]),
+    ...summary.unchecked.map(({ nodes, error }) => ({
+      ...finding(nodes, `${nodes} could not be checked: ${printable(error)}`),
+      remedy: `for details, run: farm private conflicts ${nodes}`,
+    })),
+  ];
+}
+
+function nameOf({ path, node }: ShownConflict): string {
+  return node === 'packages' ? `the packages (${printable(path)})` : printable(path);
+}
+
+function finding(nodes: string, says: string): NodeFinding {
+  const remedy = conflictCommands(nodes)
+    .map(([purpose, command]) => `${purpose}: ${command}`)
+    .join('; ');
+  return { check: 'conflicts', state: 'warn', says, remedy, nodes: unfoldNames(nodes) };
+}
