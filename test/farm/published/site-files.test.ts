@@ -44,8 +44,8 @@ function site(files: Readonly<Record<string, string>>, ...keys: Parameters<typeo
 it.each(['fstab', 'fstab.hbs', 'fstab$$GROUP=gpu$$', 'fstab$$HOST=n1$$'])(
   'adds the lines of %s to the generated ones',
   (name) => {
-    const { n1, n9, warnings } = site({ [name]: 'nas:/a /a nfs ro 0 0\r\n' }, 'mounts: { /b: "nas:/b" }');
-    expect(n1('fstab')).toMatch(/^10.11.0.1:\/home .*\nnas:\/b \/b nfs _netdev.*\nnas:\/a \/a nfs ro 0 0\n$/);
+    const { n1, n9, warnings } = site({ [name]: 'nas:/a /a nfs ro 0 0\r\n' }, 'mounts: { /b: "10.20.0.250:/b" }');
+    expect(n1('fstab')).toMatch(/^10.11.0.1:\/home .*\n10.20.0.250:\/b \/b nfs _netdev.*\nnas:\/a \/a nfs ro 0 0\n$/);
     expect(n9('fstab')?.includes('nas:/a')).toBe(!name.includes('$$'));
     expect(warnings).toEqual([]);
   },
