@@ -4,8 +4,10 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../base/clock.ts';
 import { errorMessage, FarmError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
+import { runCooperatively } from '../../base/steps.ts';
 import { type BaseObject, firstOverlayId } from '../../tree/base.ts';
 import type { PrivateStore } from '../../tree/private/private-store.ts';
+import { readingText } from '../../tree/text-content.ts';
 import { TreeError } from '../../tree/tree.ts';
 import type { Farm } from '../config/farm.ts';
 import { type GivenLines, linesGivenTo, readGivenLines } from './given-lines.ts';
@@ -15,6 +17,7 @@ import { linesOf, mergeLines, textOf, trimmedLines, withLinesDisabled } from './
 import { isUntouched, NodeFiles, type OwnText, type Place } from './node-files.ts';
 import { type Notice, storeNotices } from './notices.ts';
 import { changedOwnedFiles, isOwned } from './owned-files.ts';
+import { type AccountFile, missingAccounts, systemAccountFiles } from './system-accounts.ts';
 
 /** sshd reads these too, so a revoked key must leave them. */
 const otherRootKeys = ['root/.ssh/authorized_keys2', 'etc/ssh/authorized_keys.d/root'];
@@ -90,6 +93,7 @@ class Enforcement {
     }
     await this.attempt('etc/userdb', async () => this.reclaim(await changedOwnedFiles(this.files, this.farm)));
     for (const [path, line] of pamLines) await this.attempt(path, () => this.prepend(this.files.at(path), line));
+    await this.attempt('etc/passwd', () => this.addSystemAccounts());
     for (const path of accountChecks.keys()) await this.attempt(path, () => this.checkAccounts(path));
     if ((this.files.at(unconfirmedPath).seen?.size ?? 0) > 0) this.notices.push(unconfirmedNotice);
     return this.notices;
@@ -189,6 +193,27 @@ class Enforcement {
     this.log('info', 'private.merged', { node: this.node, path: `/${place.path}`, overridden: 0 });
   }
 
+  /** Only the node's own copies can lack an account. A file that it has deleted stays so. */
+  private async addSystemAccounts(): Promise<void> {
+    const places = systemAccountFiles.map((file) => [file, this.files.at(file)] as const);
+    if (places.every(([, place]) => isUntouched(place))) return;
+    const [ofImage, ofNode] = [new Map<AccountFile, string>(), new Map<AccountFile, string>()];
+    for (const [file, place] of places) {
+      const given = await runCooperatively(readingText(place.below?.content, place.below?.size));
+      const seen = isUntouched(place) ? given : (await this.files.ownText(place))?.text;
+      ofImage.set(file, given);
+      if (seen !== undefined) ofNode.set(file, seen);
+    }
+    const { lines, blocked } = missingAccounts(ofImage, ofNode);
+    for (const [file, place] of places) {
+      const added = lines.get(file);
+      if (added === undefined) continue;
+      await this.files.rewrite(place, textOf([...linesOf(ofNode.get(file) ?? ''), ...added]));
+      this.log('info', 'private.merged', { node: this.node, path: `/${file}`, overridden: 0 });
+    }
+    if (blocked.length > 0) this.notices.push(blockedNotice(blocked));
+  }
+
   private async checkAccounts(path: string): Promise<void> {
     const { users } = this.farm;
     const copy = users.length === 0 ? undefined : await this.files.ownText(this.files.at(path));
@@ -196,6 +221,13 @@ class Enforcement {
     const remedy = `correct it on the node and restart that, or discard it with: farm private revert NODE /${path}`;
     for (const says of found.slice(0, maxNamed)) this.notices.push({ says: `the node's own /${path} ${says}`, remedy });
   }
+}
+
+function blockedNotice(names: readonly string[]): Notice {
+  return {
+    says: `the image's system accounts or groups ${names.slice(0, maxNamed).join(', ')} are missing, because the node has given their ids to others`,
+    remedy: `discard the node's own accounts with: farm private revert NODE /${systemAccountFiles.join(' /')}`,
+  };
 }
 
 const unconfirmedNotice: Notice = {
