@@ -1,6 +1,8 @@
 // Reads the lists that farm looks at in a node's root, such as /etc/passwd.
 import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
+import { unlessMissing } from '../base/disk/async-fs.ts';
+import { unlessGone } from '../base/errors.ts';
 import { onDisk, type Steps } from '../base/steps.ts';
 import type { Content } from './base.ts';
 
@@ -11,8 +13,10 @@ const maxTextBytes = 16 * 1024 ** 2;
 export function* readingText(content: Content | undefined, size = 0): Steps<string> {
   if (content === undefined || size > maxTextBytes) return '';
   if (content.kind === 'bytes') return content.bytes.toString('latin1');
-  return yield* onDisk(
-    () => readFileSync(content.path, 'latin1'),
-    () => readFile(content.path, 'latin1'),
+  // A power failure can lose the content file, and a running server can remove it.
+  const text = yield* onDisk(
+    () => unlessGone(() => readFileSync(content.path, 'latin1')),
+    () => unlessMissing(readFile(content.path, 'latin1')),
   );
+  return text ?? '';
 }

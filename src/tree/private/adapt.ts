@@ -1,9 +1,10 @@
 // Adapts a private state to another image version or to other overlays.
+import { systemCode } from '../../base/errors.ts';
 import type { Steps } from '../../base/steps.ts';
 import type { Base } from '../base.ts';
 import type { Change } from './changes.ts';
 import { journalFormat } from './changes.ts';
-import { type ImageHistory, inferOrigins } from './infer-origins.ts';
+import { type ImageHistory, inferOrigins, type StoredBase } from './infer-origins.ts';
 import { mergeable, mergeDirectories } from './merge-directories.ts';
 import type { PrivateState } from './private-state.ts';
 import { rebase, withPath } from './rebase.ts';
@@ -22,12 +23,30 @@ export interface Adapted {
 
 export const noHistory: ImageHistory = () => [];
 
+/** A version whose files cannot be read counts as gone, since it must not keep a node from booting another. */
+function readable(versions: readonly StoredBase[]): readonly StoredBase[] {
+  return versions.map(({ builtMs, load }) => {
+    let isUnreadable = false;
+    const tryLoad = () => {
+      try {
+        return isUnreadable ? undefined : load();
+      } catch (error) {
+        if (systemCode(error) === undefined) throw error;
+        isUnreadable = true;
+        return undefined;
+      }
+    };
+    return { builtMs, load: tryLoad };
+  });
+}
+
 /** Adapts a state that was just read from its journal, and may change it. */
 export function* adaptStored(root: Root, history: ImageHistory): Steps<Adapted> {
   const { start } = root.state;
   const isOtherVersion = start !== undefined && start.version !== root.base.version;
   const isOldFormat = start !== undefined && start.format === undefined;
-  const versions = (isOtherVersion || isOldFormat) && root.state.objects.size > 0 ? history(start.version) : [];
+  const versions =
+    (isOtherVersion || isOldFormat) && root.state.objects.size > 0 ? readable(history(start.version)) : [];
   const last = isOtherVersion ? versions[0]?.load() : undefined;
   const earlier = last?.version === start?.version ? last : undefined;
   const state = yield* rebase(root, earlier);

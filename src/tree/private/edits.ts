@@ -2,7 +2,7 @@
 import { forEach, type Steps } from '../../base/steps.ts';
 import { type BaseObject, firstPrivateId } from '../base.ts';
 import type { Name, ObjectId } from '../tree.ts';
-import { baseEntry, entriesOf, isShadowed, plainName, type Root } from './root.ts';
+import { baseEntry, entriesFromBase, isShadowed, plainName, type Root } from './root.ts';
 
 export interface Edit {
   readonly path: string;
@@ -68,7 +68,7 @@ function* changedChildren(root: Root): Steps<Children> {
     const isChanged = (id: ObjectId) => state.objects.has(id) || base.object(id)?.kind === 'directory';
     // The base knows only the first name of a file, so the others take a search of all directories.
     const visible = hasHardLinks
-      ? entriesOf(root, directory).filter(([name, id]) => !own?.has(name) && isChanged(id))
+      ? entriesFromBase(root, directory).filter(([, id]) => isChanged(id))
       : left.flatMap((object) => (isShadowed(root, object) ? [] : [[plainName(object), object.id] as const]));
     return [...visible, ...left.filter((object) => isShadowed(root, object)).map(shadowedEntry)];
   };

@@ -32,7 +32,7 @@ export class LayeredReader {
   /** Derived from the image version (for base ids) and the store's epoch (for private ids). */
   readonly generation: number;
   protected readonly store: PrivateStore;
-  private readonly client: TagClient;
+  protected readonly client: TagClient;
   private readonly imageFiles: OpenFiles;
   private readonly fileCache: FileCache | undefined;
   protected readonly clock: Clock;

@@ -345,7 +345,7 @@ export class LayeredTree extends LayeredReader implements Tree {
 
   private removeEntry(directory: ObjectId, written: Name): Change {
     const name = this.canonicalName(directory, written);
-    return baseEntry(this.store.root, directory, name) === undefined
+    return baseEntry({ base: this.base, client: this.client }, directory, name) === undefined
       ? { unname: [directory, name] }
       : { whiteout: [directory, name] };
   }

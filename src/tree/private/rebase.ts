@@ -1,6 +1,6 @@
 // Rebases a private tree onto another image version, in which the same files have different ids.
 import { forEach, type Steps } from '../../base/steps.ts';
-import { type Base, basePath, firstPrivateId, lastPrivateNumber, resolveBasePath } from '../base.ts';
+import { type Base, type BaseObject, basePath, firstPrivateId, lastPrivateNumber, resolveBasePath } from '../base.ts';
 import { parseTaggedName } from '../tags/tags.ts';
 import type { Name, ObjectId } from '../tree.ts';
 import type { Change } from './changes.ts';
@@ -59,6 +59,8 @@ class Rebaser {
   private readonly orphans = new Map<string, ObjectId>();
   /** New ids of base objects that the node renamed or linked. */
   private readonly named = new Set<ObjectId>();
+  /** New ids of base files that have the node's data. */
+  private readonly written = new Set<ObjectId>();
 
   constructor(root: Root, earlier: Base | undefined) {
     const from = root.state;
@@ -90,8 +92,17 @@ class Rebaser {
     if (object === undefined) return existing?.id;
     // A new tagged version must not make the node's own data disappear.
     const isHidden = existing !== undefined && object.origin !== undefined && isShadowed(this.root, existing);
-    if (existing?.kind === object.kind && !isHidden) return existing.id;
+    if (existing?.kind === object.kind && !isHidden && !this.isNewlyLinked(object, path, existing)) {
+      if (typeof object.content === 'number') this.written.add(existing.id);
+      return existing.id;
+    }
     return object.content === 'base' ? undefined : this.newOrphan(path, object.madeAs);
+  }
+
+  /** The node's data must not replace that of another file, which the new base has made a hard link of this one. */
+  private isNewlyLinked({ content }: PrivateObject, path: string, existing: BaseObject): boolean {
+    if (typeof content !== 'number' || existing.links === 1) return false;
+    return this.written.has(existing.id) || (this.earlier && resolveBasePath(this.earlier, path))?.links === 1;
   }
 
   private newOrphan(path: string, id = this.to.ids.next(this.from.objects)): ObjectId {
@@ -113,6 +124,8 @@ class Rebaser {
     // Removals first: a removed and a written file may be hard links in the new base.
     yield* forEach(this.from.dropped, (old) => this.applyRemapped(old, (drop) => ({ drop })));
     yield* forEach(this.from.objects.values(), (object) => {
+      // Of two files that have become hard links, the written one counts.
+      if (object.content === 'base' && this.written.has(this.newId(object.id) ?? firstPrivateId)) return;
       const parent = this.newId(object.parent) ?? object.parent;
       this.applyRemapped(object.id, (id) => {
         if (id === object.id && parent === object.parent) return { put: object };

@@ -51,14 +51,24 @@ export function entryOf(root: Root, directory: ObjectId, name: Name): ObjectId |
   return id === undefined || root.state.dropped.has(id) ? undefined : id;
 }
 
+type Entry = readonly [Name, ObjectId];
+
 /** Lists what the node sees in a directory. */
-export function entriesOf({ state, base, client }: Root, directory: ObjectId): readonly (readonly [Name, ObjectId])[] {
+export function entriesOf(root: Root, directory: ObjectId): readonly Entry[] {
+  return [...eachEntry(root, directory)];
+}
+
+/** Like `entriesOf`, for a directory that may have a million entries. It must not change meanwhile. */
+export function* eachEntry(root: Root, directory: ObjectId): Iterable<Entry> {
+  yield* entriesFromBase(root, directory);
+  for (const [name, entry] of root.state.names.get(directory) ?? []) if (entry !== 'whiteout') yield [name, entry.id];
+}
+
+/** Lists the entries of the base that the node has neither removed nor replaced. */
+export function entriesFromBase({ state, base, client }: Root, directory: ObjectId): readonly Entry[] {
   const own = state.names.get(directory);
   const below = [...(base.object(directory)?.directory?.visible(client, 0) ?? [])];
-  return [
-    ...below.flatMap(({ name, id }) => (own?.has(name) || state.dropped.has(id) ? [] : [[name, id] as const])),
-    ...[...(own ?? [])].flatMap(([name, entry]) => (entry === 'whiteout' ? [] : [[name, entry.id] as const])),
-  ];
+  return below.flatMap(({ name, id }) => (own?.has(name) || state.dropped.has(id) ? [] : [[name, id] as const]));
 }
 
 /** Follows no symlink. */

@@ -1,12 +1,14 @@
 // Returns paths of a draft to the base's version, and keeps or deletes what the node had there.
-import type { Steps } from '../../base/steps.ts';
+import { forEach, type Steps } from '../../base/steps.ts';
 import { type BaseObject, firstPrivateId } from '../base.ts';
-import { isDirectoryDigest } from '../digest.ts';
+import { isDirectoryDigest, unknown } from '../digest.ts';
 import { type Edit, isInPlace, walkEdits } from '../private/edits.ts';
+import { originOf } from '../private/origins.ts';
 import { withPath } from '../private/rebase.ts';
-import { baseEntry, entriesOf, entryOf, partsOf } from '../private/root.ts';
+import { baseEntry, eachEntry, entriesOf, entryOf, partsOf } from '../private/root.ts';
 import { permissionKeys } from '../private/rows.ts';
-import type { ObjectId } from '../tree.ts';
+import { plainOf } from '../tags/tags.ts';
+import type { Name, ObjectId } from '../tree.ts';
 import type { Draft } from './draft.ts';
 
 /** The directory in a node's root that has a subdirectory for each time that something was discarded. */
@@ -54,6 +56,8 @@ class Restorer {
   private readonly paths: string[] = [];
   /** Objects of the base that must end up unchanged, in their own places. */
   private readonly restored = new Set<ObjectId>();
+  /** The paths at which a file of the base with several names returns. */
+  private readonly restoredLinks = new Set<string>();
   /** The private objects that take over what the node made of those. */
   private readonly successors = new Map<ObjectId, ObjectId>();
   private discarded: { readonly id: ObjectId; readonly path: string } | undefined;
@@ -68,13 +72,14 @@ class Restorer {
     const { draft } = this;
     const { id, directory, name, below } = edit;
     if (fate === 'permissions' || (isInPlace(edit) && edit.below.kind === 'directory'))
-      return this.resetPermissions(edit, fate !== 'permissions' && fate !== 'prune');
+      return this.resetPermissions(edit, fate);
     if (fate === 'open') return yield* this.open(edit);
-    if (fate === 'prune' && id !== undefined && entriesOf(draft, id).length > 0) return;
+    if (fate === 'prune' && id !== undefined && !isEmpty(draft, id)) return;
     const hasData = !isInPlace(edit) || typeof draft.state.objects.get(edit.id)?.content === 'number';
     if (hasData || this.hasOwnPermissions(id)) this.paths.push(edit.path);
     if (draft.state.names.get(directory)?.has(name)) draft.unname(directory, name);
     if (below !== undefined) yield* this.markRestored(below);
+    if (below?.kind === 'file' && below.links > 1) this.restoredLinks.add(edit.path);
     if (id === undefined || !hasData) return;
     if (fate === 'discard') return this.keep(edit.path, id);
     this.trash ??= draft.newDirectory(0);
@@ -86,12 +91,14 @@ class Restorer {
     return permissionKeys.some((key) => overrides?.[key] !== undefined);
   }
 
-  private resetPermissions({ id, path, directory, name }: Edit, mayForget: boolean): void {
+  private resetPermissions({ id, path, directory, name }: Edit, fate: Fate): void {
     const { state, base } = this.draft;
     const object = id === undefined ? undefined : state.objects.get(id);
     if (object === undefined) return;
     const isPrivate = object.id >= firstPrivateId;
     if (isPrivate || this.hasOwnPermissions(id)) this.paths.push(path === '' ? '/' : path);
+    // A running node knows a merged directory by its earlier id, and would lose a mount on it.
+    const mayForget = fate === 'delete' || (fate === 'discard' && object.madeAs === undefined);
     const [anyName] = state.names.get(object.id) ?? [];
     if (mayForget && anyName === undefined && !state.names.get(directory)?.has(name)) state.reset(object.id);
     else {
@@ -123,11 +130,13 @@ class Restorer {
   private keep(path: string, id: ObjectId): void {
     const { draft } = this;
     this.discarded ??= this.newDiscarded();
-    const names = [...partsOf(path)];
+    // The node cannot reach a name that ends in an empty tag, since that stands for the name without it.
+    const names = partsOf(path).map((name) => (plainOf(name) === undefined ? name : `${plainOf(name)}.untagged`));
     const last = names.pop() ?? '';
     let directory = this.discarded.id;
     for (const name of names) directory = entryOf(draft, directory, name) ?? this.makeDirectory(directory, name, 0o755);
-    draft.link(directory, last, id);
+    const free = firstName(last, (name) => entryOf(draft, directory, name) === undefined);
+    draft.link(directory, free, id);
   }
 
   private makeDirectory(parent: ObjectId, name: string, mode: number): ObjectId {
@@ -160,23 +169,45 @@ class Restorer {
     const { draft, trash } = this;
     const inUse: ObjectId[] = [];
     const discarded: ObjectId[] = [];
-    yield* walkEdits(draft, ({ id, path }) => {
+    const otherLinks: Edit[] = [];
+    yield* walkEdits(draft, (edit) => {
+      const { id, path } = edit;
+      if (this.isOtherLink(edit)) otherLinks.push(edit);
       if (id === undefined || this.restored.has(id)) return false;
       if (draft.state.names.has(id)) (isDiscardedPath(path) ? discarded : inUse).push(id);
       return true;
     });
+    for (const edit of otherLinks) yield* this.detachLink(edit);
     const trashed = trash === undefined ? [] : yield* this.directoriesAt(trash);
     // What is in use comes first, since only that gets copies of the base's files.
     for (const directory of inUse) yield* this.detachIn(directory, true);
     for (const directory of discarded.concat(trashed)) yield* this.detachIn(directory, false);
   }
 
+  /** Returns true for a name that stays as it is, of a written file that returns under another name in the base. */
+  private isOtherLink(edit: Edit): boolean {
+    if (!isInPlace(edit) || edit.below.links === 1 || !this.restored.has(edit.id)) return false;
+    return !this.restoredLinks.has(edit.path) && typeof this.draft.object(edit.id).content === 'number';
+  }
+
+  private *detachLink({ directory, name, below }: Edit): Steps {
+    const { draft } = this;
+    const successor = below && (yield* this.successor(below.id, true));
+    if (below === undefined || successor === undefined) return;
+    const { origin = unknown, overrides } = draft.object(below.id);
+    draft.link(directory, name, successor);
+    draft.state.names.get(directory)?.setOrigin(name, originOf(origin, below, overrides));
+  }
+
   private *detachIn(directory: ObjectId, isInUse: boolean): Steps {
     const { draft } = this;
-    for (const [name, entry] of [...(draft.state.names.get(directory) ?? [])]) {
-      if (entry === 'whiteout' || !this.restored.has(entry.id)) continue;
-      const isOwnPlace = baseEntry(draft, directory, name)?.id === entry.id;
-      const successor = isOwnPlace ? undefined : yield* this.successor(entry.id, isInUse);
+    const returning: (readonly [Name, ObjectId])[] = [];
+    yield* forEach(draft.state.names.get(directory) ?? [], ([name, entry]) => {
+      if (entry !== 'whiteout' && this.restored.has(entry.id)) returning.push([name, entry.id]);
+    });
+    for (const [name, id] of returning) {
+      const isOwnPlace = baseEntry(draft, directory, name)?.id === id;
+      const successor = isOwnPlace ? undefined : yield* this.successor(id, isInUse);
       if (successor === undefined) draft.unname(directory, name);
       else draft.link(directory, name, successor);
     }
@@ -215,15 +246,23 @@ class Restorer {
     const isDirectory = (id: ObjectId) => (draft.state.objects.kind(id) ?? draft.base.object(id)?.kind) === 'directory';
     const found = isDirectory(top) ? [top] : [];
     for (const directory of found) {
-      for (const [, id] of entriesOf(draft, directory)) if (isDirectory(id) && !this.restored.has(id)) found.push(id);
+      yield* forEach(eachEntry(draft, directory), ([, id]) => {
+        if (isDirectory(id) && !this.restored.has(id)) found.push(id);
+      });
       yield;
     }
     return found;
   }
 
   private *remove(top: ObjectId): Steps {
-    for (const drop of yield* this.directoriesAt(top)) this.draft.state.apply(withPath({ drop }, this.draft.base));
+    const { state, base } = this.draft;
+    yield* forEach(yield* this.directoriesAt(top), (drop) => state.apply(withPath({ drop }, base)));
   }
+}
+
+function isEmpty(draft: Draft, directory: ObjectId): boolean {
+  const [first] = eachEntry(draft, directory);
+  return first === undefined;
 }
 
 /** Returns `name`, or else the first of `name-2`, `name-3` and so on that is free. */

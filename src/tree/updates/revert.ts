@@ -50,21 +50,24 @@ function refuseHidden(root: Root, edits: readonly Edit[], top: string): void {
   );
 }
 
-/** Of the paths in `permissions`, only owner and mode return. */
+/** Of the paths in `permissions`, only owner and mode return, unless the node has written the file. */
 function* reverting(draft: Draft, tops: readonly string[], permissions: ReadonlySet<string>): Steps<Restored> {
   const changed = yield* changedPackages(draft);
   const packages = changed !== undefined && tops.some((top) => isRelated(top, changed.path)) ? changed : undefined;
   const chosen = new Set(tops);
   return yield* restore(draft, (edit): Fate => {
-    const { path, id } = edit;
+    const { path } = edit;
     if (isDiscardedPath(path)) return 'skip';
     if (chosen.has(path) || isBelowAny(path, chosen)) return 'discard';
-    if (permissions.has(path))
-      return isInPlace(edit) || (id !== undefined && objectOf(draft, id)?.kind === 'directory')
-        ? 'permissions'
-        : 'discard';
+    if (permissions.has(path)) return permissionsFate(draft, edit);
     return packages === undefined ? 'inside' : packageFate(draft, packages, edit);
   });
+}
+
+/** The base's owner and mode could disclose what the node has written to a file, or make it setuid. */
+function permissionsFate(root: Root, edit: Edit): Fate {
+  const own = edit.id === undefined ? undefined : objectOf(root, edit.id);
+  return own?.kind === 'directory' || (isInPlace(edit) && typeof own?.content !== 'number') ? 'permissions' : 'discard';
 }
 
 function isBelowAny(path: string, tops: ReadonlySet<string>): boolean {

@@ -190,7 +190,12 @@ export class PlainModel {
   /** Returns false if a directory above the path hides the image's version. */
   revert(top: string): boolean {
     if (this.image.has(top) && this.below(top) === undefined) return false;
+    const merged = [...this.changes].filter(([path, { isMade }]) => isMade && isBelow(path, top));
     this.drop((path) => isBelow(path, top));
+    for (const [path, change] of merged) {
+      this.changes.set(path, { ...change, set: {} });
+      this.follow(path);
+    }
     return true;
   }
 
@@ -198,7 +203,7 @@ export class PlainModel {
     const ofContent = this.judged('content');
     for (const path of this.judged('permissions')) {
       const change = this.changes.get(path);
-      if (change?.how !== 'edited') this.drop((each) => isBelow(each, path));
+      if (change?.how !== 'edited' || change.seen !== undefined) this.drop((each) => isBelow(each, path));
       else change.set = {};
       this.follow(path);
     }
