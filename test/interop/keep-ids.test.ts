@@ -97,3 +97,12 @@ it('swaps the ids of two accounts, and keeps modes, capabilities and ACLs of the
   expect(run('getcap', 'tool')).toContain('cap_net_raw=ep');
   expect(run('getfacl', '--numeric', 'home')).toMatch(/^user:998:r--\nuser:999:-w-\n.*^default:group:998:--x$/ms);
 });
+
+it('leaves the files of a mounted file system alone', () => {
+  record('user one 300');
+  run('useradd', '--prefix', root, '--system', 'one');
+  const script = /* sh */ `mount -t tmpfs none home; touch home/theirs own; chown 999 home/theirs own
+    "$@"; stat -c %u home/theirs own`;
+  const program = ['perl', '-we', perlProgram(keepIds), '--', root, top];
+  expect(run('unshare', '--mount', 'sh', '-ec', script, 'sh', ...program)).toBe('999\n300\n');
+});

@@ -120,11 +120,13 @@ sub renumber_files {
   my ($uids, $gids) = @_;
   my %skipped = map { ("$root/$_" => 1) } qw(dev proc sys);
   my @paths = ("$root/");
+  my $root_device = (stat "$root/")[0];
   my %visited;
   while (defined(my $path = pop @paths)) {
     my ($device, $inode, $mode, undef, $uid, $gid) = lstat($path) or $! == ENOENT ? next : die "$path: $!\n";
     my ($is_directory, $is_link) = (-d _, -l _);
-    next if $visited{"$device $inode"}++;
+    # What a script of the recipe has mounted is no part of the image.
+    next if $visited{"$device $inode"}++ || $is_directory && $device != $root_device;
     push @paths, grep { !$skipped{$_} } map { s{//}{/}r } files_in($path, qr/^/) if $is_directory;
     if (exists $uids->{$uid} || exists $gids->{$gid}) {
       # chown(2) clears capabilities and the setuid and setgid bits.
