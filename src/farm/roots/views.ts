@@ -136,10 +136,10 @@ export class NodeViews implements NfsExports {
     }
     this.work.check(node.name);
     const wanted = named ?? this.lastVersion(node) ?? this.images.current(node.profile.image);
-    const view = wanted === undefined ? undefined : this.opened(node, wanted);
+    const isBoot = named !== undefined && rest.length === 0;
+    const view = wanted === undefined ? undefined : this.opened(node, wanted, isBoot);
     if (view === undefined) return undefined;
-    if (named !== undefined && rest.length === 0)
-      this.boots.get(node.name, () => this.work.run(node.name, () => this.settleAtBoot(node)));
+    if (isBoot) this.boots.get(node.name, () => this.work.run(node.name, () => this.settleAtBoot(node)));
     const within = named === undefined ? path : rest.join('/');
     if (this.callerChecks !== undefined && /[^/]/.test(within)) return undefined;
     return { owner: node.id, tree: view.tree, access: node.profile.rootAccess, within };
@@ -243,7 +243,7 @@ export class NodeViews implements NfsExports {
   }
 
   /** Returns the node's view of an image version. If not yet open, starts opening it and throws `NotReady`. */
-  private opened(node: Node, version: ImageVersion): View | undefined {
+  private opened(node: Node, version: ImageVersion, isBoot = false): View | undefined {
     this.abandonCallIfClosed();
     const known = this.open.get(node.name);
     if (known?.version === version) return known;
@@ -252,7 +252,9 @@ export class NodeViews implements NfsExports {
     const client = tagClient(this.live.published.farm, node);
     return this.work.open(node.name, async () => {
       if (known !== undefined) await this.release(known);
-      await this.openView(node, version, base, client);
+      const store = await this.openView(node, version, base, client);
+      // A boot first drops the copies that the node has not changed, which a correction would make its own.
+      if (!isBoot) await this.enforce(node.name, store);
     });
   }
 
@@ -261,7 +263,7 @@ export class NodeViews implements NfsExports {
     if (this.isClosed) throw new NotReady(new Promise(() => {}));
   }
 
-  private async openView(node: Node, version: ImageVersion, base: Base, client: TagClient): Promise<void> {
+  private async openView(node: Node, version: ImageVersion, base: Base, client: TagClient): Promise<PrivateStore> {
     const { directory } = this.live;
     const store = await runCooperatively(
       PrivateStore.opening(
@@ -286,7 +288,7 @@ export class NodeViews implements NfsExports {
     const { imageFiles, fileCache, clock, disk } = this;
     const tree = new LayeredTree({ store, client, imageFiles, fileCache, clock, disk, quota });
     this.open.set(node.name, { node, version, store, tree, client });
-    await this.enforce(node.name, store);
+    return store;
   }
 
   private republish(published: Published): void {
@@ -383,7 +385,8 @@ export class NodeViews implements NfsExports {
         const node = requireNode(context.farm, request.node);
         const version = this.open.has(node.name) ? undefined : versionOfTree(context, node);
         const base = version === undefined ? undefined : this.images.base(version);
-        if (base !== undefined) await this.openView(node, base.version, base, tagClient(context.farm, node));
+        const opened = base && (await this.openView(node, base.version, base, tagClient(context.farm, node)));
+        if (opened !== undefined) await this.enforce(node.name, opened);
         const store = this.open.get(node.name)?.store;
         return store === undefined ? outcome : changeOpenTree(context, store, request);
       });
