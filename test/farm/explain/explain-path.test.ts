@@ -272,7 +272,7 @@ describe('farm explain', () => {
     expect(why('/var/c').components[1]?.versions[0]?.says).toMatch(/the node has changed it/);
     expect(answer('/etc/name')).toBe('absent: /etc/name: the node removed it');
     expect(answer('/var/b')).toBe('absent: /var/b: the node removed it');
-    expect(answer('/etc/moved')).toBe('image var/b at /etc/moved');
+    expect(answer('/etc/moved')).toBe('private var/b at /etc/moved');
     expect(answer('/etc/link')).toBe('private etc/none/inside at /etc/none/inside');
     expect(answer('/etc/motd', 'n2')).toBe('image etc/motd$$IP=10.11.0.0_24$$ at /etc/motd');
     expect(snapshot(privateDirectory(directory, 'n1'))).toEqual(before);
