@@ -110,8 +110,8 @@ async function carryOut(
   request: TreeRequest,
 ): Promise<TreeOutcome> {
   const { action, paths, onlyConflicts } = request;
-  if (action === 'revert' && !onlyConflicts) return revertPaths(store, paths, clock.now());
   const node = requireNode(farm, request.node);
+  if (action === 'revert' && !onlyConflicts) return revertPaths(store, paths, clock.now(), mountPoints(node));
   const choice: ConflictChoice = {
     next: nextBase(images, node),
     history: imageHistory(farm.directory, images),
@@ -120,6 +120,15 @@ async function carryOut(
   return action === 'revert'
     ? revertConflicts(store, choice, clock.now())
     : { paths: await keepConflicts(store, choice, clock.now()) };
+}
+
+function mountPoints({ profile: { shared, mounts, disks } }: Node): readonly string[] {
+  const paths = [
+    ...shared.map(({ path }) => path),
+    ...mounts.map(({ name }) => name),
+    ...disks.flatMap(({ scratch }) => scratch ?? []),
+  ];
+  return ['/mfs', ...paths].map((path) => Buffer.from(path).toString('latin1'));
 }
 
 /** The caller must make sure that no NFS process runs. */

@@ -40,8 +40,12 @@ function readable(versions: readonly StoredBase[]): readonly StoredBase[] {
   });
 }
 
-/** Adapts a state that was just read from its journal, and may change it. */
-export function* adaptStored(root: Root, history: ImageHistory): Steps<Adapted> {
+/** Adapts a state that was just read from its journal, and may change it. `journalMadeMs` is for `inferOrigins`. */
+export function* adaptStored(
+  root: Root,
+  history: ImageHistory,
+  journalMadeMs = Number.POSITIVE_INFINITY,
+): Steps<Adapted> {
   const { start } = root.state;
   const isOtherVersion = start !== undefined && start.version !== root.base.version;
   const isOldFormat = start !== undefined && start.format === undefined;
@@ -52,7 +56,7 @@ export function* adaptStored(root: Root, history: ImageHistory): Steps<Adapted> 
   const state = yield* rebase(root, earlier);
   const rebased = { ...root, state };
   let isRewritten = state !== root.state || isOtherVersion;
-  if (isOldFormat && (yield* inferOrigins(rebased, versions))) isRewritten = true;
+  if (isOldFormat && (yield* inferOrigins(rebased, versions, journalMadeMs))) isRewritten = true;
   if (start !== undefined) state.start = { ...start, version: root.base.version, format: journalFormat };
   // With its own copy of a list of accounts, the node sees the same ids before and after.
   if (earlier !== undefined)

@@ -1,7 +1,7 @@
 // Completes a tree of format 1, which has neither origins nor overrides, from the stored versions of its image.
 import { forEach, type Steps } from '../../base/steps.ts';
 import { type Base, type BaseObject, basePath, firstOverlayId, firstPrivateId, resolveBasePath } from '../base.ts';
-import { absent, baseDigest, unknown, unknownDirectory } from '../digest.ts';
+import { absent, baseDigest, type Digest, isDirectoryDigest, unknown, unknownDirectory } from '../digest.ts';
 import { type Edit, findEdits, isInPlace } from './edits.ts';
 import { originOf } from './origins.ts';
 import { baseAt, isShadowed, objectOf, plainName, type Root } from './root.ts';
@@ -17,11 +17,11 @@ export interface StoredBase {
 export type ImageHistory = (version: string) => readonly StoredBase[];
 
 /** Changes a rebased state that is not being served. Returns true if it has added anything. */
-export function* inferOrigins(root: Root, history: readonly StoredBase[]): Steps<boolean> {
+export function* inferOrigins(root: Root, history: readonly StoredBase[], journalMadeMs: number): Steps<boolean> {
   const { state } = root;
   let hasChanged = [yield* addWhiteouts(root), yield* inferOverrides(root, history)].includes(true);
   for (const edit of yield* findEdits(root, (each) => mayHide(root, each))) {
-    const origin = yield* inferredOrigin(root, edit, history);
+    const origin = yield* inferredOrigin(root, edit, history, journalMadeMs);
     if (origin === undefined) continue;
     const copy = isInPlace(edit) ? state.objects.get(edit.id) : undefined;
     if (copy === undefined) state.names.get(edit.directory)?.setOrigin(edit.name, origin);
@@ -56,8 +56,21 @@ function milliseconds({ ctime }: Pick<PrivateObject, 'ctime'>): number {
   return ctime.seconds * 1000 + ctime.nanoseconds / 1e6;
 }
 
+/**
+ * Returns the versions that the node may have had at `timeMs`. A boot into another version makes a new journal, so since
+ * `journalMadeMs` it is the recorded one. Before that, the node need not have booted the newest yet.
+ */
+function versionsAt(history: readonly StoredBase[], timeMs: number, journalMadeMs: number): readonly StoredBase[] {
+  return history.filter(({ builtMs }) => builtMs <= timeMs).slice(0, timeMs >= journalMadeMs ? 1 : 2);
+}
+
 /** Takes the origin from the version that the node had at its last change of the path. */
-function* inferredOrigin(root: Root, edit: Edit, history: readonly StoredBase[]): Steps<Origin | undefined> {
+function* inferredOrigin(
+  root: Root,
+  edit: Edit,
+  history: readonly StoredBase[],
+  journalMadeMs: number,
+): Steps<Origin | undefined> {
   const { state, client } = root;
   const { id, below, path } = edit;
   const own = id === undefined ? undefined : objectOf(root, id);
@@ -66,13 +79,25 @@ function* inferredOrigin(root: Root, edit: Edit, history: readonly StoredBase[])
   if (isMadeDirectory && !hasReplaced) return undefined;
   // Earlier overlays are not stored.
   if (below?.kind !== 'directory' && below !== undefined && below.id >= firstOverlayId) return originOf(unknown, below);
-  const base = history.find(({ builtMs }) => own === undefined || builtMs <= milliseconds(own))?.load();
+  const timeMs = own === undefined ? Number.POSITIVE_INFINITY : milliseconds(own);
+  const [base, older] = versionsAt(history, timeMs, journalMadeMs).map(({ load }) => load());
   const earlier = base && baseAt({ base, client }, path);
   if (below?.kind === 'directory' && isMadeDirectory && earlier?.kind !== 'directory')
     return originOf(unknownDirectory, below);
   if (base === undefined) return below && originOf(unknown, below);
   if (earlier === undefined) return isInPlace(edit) ? { digest: absent } : undefined;
-  return originOf(yield* baseDigest(base, client, earlier), earlier);
+  return originOf(yield* commonDigest({ base, client }, older, path), earlier);
+}
+
+function* commonDigest(
+  { base, client }: Pick<Root, 'base' | 'client'>,
+  other: Base | undefined,
+  path: string,
+): Steps<Digest> {
+  const digest = yield* baseDigest(base, client, baseAt({ base, client }, path));
+  if (other === undefined || digest === (yield* baseDigest(other, client, baseAt({ base: other, client }, path))))
+    return digest;
+  return isDirectoryDigest(digest) ? unknownDirectory : unknown;
 }
 
 /**

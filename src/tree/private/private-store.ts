@@ -20,6 +20,7 @@ import type { ImageHistory } from './infer-origins.ts';
 import { hidesBase, withOrigins } from './origins.ts';
 import type { PrivateNames } from './private-names.ts';
 import { PrivateState, roundUpToBlocks, type Usage } from './private-state.ts';
+import { journalMadeMs } from './read-private.ts';
 import { withPath } from './rebase.ts';
 import { allocatedIfSparse, Recovery } from './recovery.ts';
 import type { Root } from './root.ts';
@@ -85,7 +86,7 @@ export class PrivateStore {
     );
     try {
       yield* store.recovery.begin(store.state, store.unused);
-      yield* store.adopt(yield* adaptStored(store.root, history));
+      yield* store.adopt(yield* adaptStored(store.root, history, journalMadeMs(directory)));
       return store;
     } catch (error) {
       void Promise.allSettled([store.abandon()]); // only releases the descriptor; the caller gets the original error

@@ -36,10 +36,15 @@ export function lastVersion(directory: string): string | undefined {
   return first?.find((change) => 'start' in change)?.start.version;
 }
 
+/** Returns when the journal's file was created; infinity if the file system does not tell. */
+export function journalMadeMs(directory: string): number {
+  return statSync(join(directory, 'journal'), { throwIfNoEntry: false })?.birthtimeMs || Number.POSITIVE_INFINITY;
+}
+
 /** Reads the tree as the server would serve it over `base`. */
 export function readPrivateOver(directory: string, base: Base, client: TagClient, history: ImageHistory): Root {
   const root = { state: readPrivate(directory).state, base, client, contents: join(directory, 'content') };
-  const { state, corrections } = runToCompletion(adaptStored(root, history));
+  const { state, corrections } = runToCompletion(adaptStored(root, history, journalMadeMs(directory)));
   state.applyAll(corrections);
   return { ...root, state };
 }

@@ -22,15 +22,21 @@ const nothing: Restored = { paths: [], keptIn: undefined };
 /**
  * Returns all changes at or below `paths` to the base's version, atomically. If a package database is among them, so are
  * its packages. Throws `private.hidden` for a path of the base whose directory the node has removed or replaced.
+ * The `mountPoints` stay, because Linux unmounts what is on a directory that disappears.
  */
-export async function revertPaths(store: PrivateStore, paths: readonly string[], nowMs: number): Promise<Restored> {
+export async function revertPaths(
+  store: PrivateStore,
+  paths: readonly string[],
+  nowMs: number,
+  mountPoints: readonly string[] = [],
+): Promise<Restored> {
   const restored = await changeTreeIf(store, nowMs, function* (root) {
     const tops = paths.map((path) => realPath(root, path));
     const edits = yield* findEdits(root, ({ path }) => tops.some((top) => isRelated(path, top)));
     for (const top of tops) refuseHidden(root, edits, top);
     const isChanged = (edit: Edit) => !isInPlace(edit) || root.state.objects.has(edit.id);
     if (!edits.some((edit) => isChanged(edit) && tops.some((top) => isAtOrBelow(edit.path, top)))) return undefined;
-    return (draft: Draft) => reverting(draft, tops, new Set());
+    return (draft: Draft) => reverting(draft, tops, new Set(), mountPoints);
   });
   return restored ?? nothing;
 }
@@ -51,17 +57,28 @@ function refuseHidden(root: Root, edits: readonly Edit[], top: string): void {
 }
 
 /** Of the paths in `permissions`, only owner and mode return, unless the node has written the file. */
-function* reverting(draft: Draft, tops: readonly string[], permissions: ReadonlySet<string>): Steps<Restored> {
+function* reverting(
+  draft: Draft,
+  tops: readonly string[],
+  permissions: ReadonlySet<string>,
+  mountPoints: readonly string[] = [],
+): Steps<Restored> {
   const changed = yield* changedPackages(draft);
   const packages = changed !== undefined && tops.some((top) => isRelated(top, changed.path)) ? changed : undefined;
   const chosen = new Set(tops);
   return yield* restore(draft, (edit): Fate => {
     const { path } = edit;
     if (isDiscardedPath(path)) return 'skip';
-    if (chosen.has(path) || isBelowAny(path, chosen)) return 'discard';
+    if (chosen.has(path) || isBelowAny(path, chosen)) return isMadeFor(draft, edit, mountPoints) ? 'inside' : 'discard';
     if (permissions.has(path)) return permissionsFate(draft, edit);
     return packages === undefined ? 'inside' : packageFate(draft, packages, edit);
   });
+}
+
+/** Returns true for a directory of the node's own that is one of `mountPoints`, or leads to one. */
+function isMadeFor(root: Root, { id, below, path }: Edit, mountPoints: readonly string[]): boolean {
+  const isMade = below === undefined && id !== undefined && objectOf(root, id)?.kind === 'directory';
+  return isMade && mountPoints.some((point) => isAtOrBelow(point, path));
 }
 
 /** The base's owner and mode could disclose what the node has written to a file, or make it setuid. */

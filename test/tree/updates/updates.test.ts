@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { Journal } from '../../../src/base/journal/journal.ts';
 import { graft, type OverlayFile } from '../../../src/tree/graft.ts';
+import { revertPaths } from '../../../src/tree/updates/revert.ts';
 import { imageOf, type Layout, TestNode } from './node.ts';
 
 let node: TestNode;
@@ -129,6 +130,15 @@ describe('under a running node', () => {
     expect([paths, await node.text('/usr/bin/tool')]).toEqual([['/usr/bin/tool'], 'image']);
     expect([node.id(`${keptIn}/usr/bin/tool`), (await node.item(keptIn)).mode]).toEqual([id, 0o700]);
     expect(await node.revert('/bin/tool')).toEqual({ paths: [], keptIn: undefined });
+  });
+
+  it('reverting everything leaves the mount points', async () => {
+    node = await TestNode.booted({});
+    for (const path of ['/net', '/net/data', '/other']) await node.mkdir(path);
+    await node.write('/net/notes', 'mine');
+    const id = node.id('/net/data');
+    const { paths } = await revertPaths(node.store, ['/'], node.nowMs, ['/net/data']);
+    expect([paths, node.id('/net/data')]).toEqual([['/net/notes', '/other'], id]);
   });
 
   it('conflicts with the next image can be ended before the boot', async () => {
@@ -324,6 +334,24 @@ describe('a journal of format 1', () => {
     node.stored.push(...stored);
     await node.open();
     expect([owners('/srv'), node.conflicts()]).toEqual([[102], []]);
+  });
+
+  it.each([
+    ['before', ['/etc/a changed changed']],
+    ['after', []],
+  ])('tells that a file was written %s the node booted a version that existed by then', async (when, expected) => {
+    // The journal's time is a real one, and these are far before and after it.
+    node = new TestNode();
+    node.nowMs = 1_000_000;
+    await node.boot(imageOf(first));
+    const next = imageOf({ ...first, '/etc/a': 'two' });
+    node.stored.unshift({ base: next, builtMs: node.nowMs });
+    if (when === 'before') await node.replace('/etc/a', 'mine');
+    await node.boot(next);
+    node.nowMs = Date.now() + 1_000_000;
+    if (when === 'after') await node.replace('/etc/a', 'mine');
+    await downgrade();
+    expect(node.conflicts()).toEqual(expected);
   });
 
   it('shows an update that it hides already, and without the old version every changed file', async () => {
