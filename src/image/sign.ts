@@ -5,9 +5,9 @@ import { createReadStream, existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { errorMessage, FarmError, systemCode } from '../base/errors.ts';
 import { chownToDirectoryOwner } from '../base/files/owner.ts';
+import { withPlainSpacing } from '../base/files/plain-spacing.ts';
 import { readInput } from '../base/files/read-input.ts';
 import { createSecretFile } from '../base/files/replace-file.ts';
-import { withPlainSpacing } from '../base/plain-spacing.ts';
 
 /** 128-bit security (NIST SP 800-57); dc verifies it in seconds even on old machines. */
 const modulusBits = 3072;

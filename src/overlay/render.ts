@@ -1,8 +1,8 @@
 // Renders overlay templates (`.hbs`, Handlebars) per farm or per node. Other files pass through unchanged.
 
 import { errorMessage, FarmError } from '../base/errors.ts';
+import { shebangProblem } from '../base/files/plain-spacing.ts';
 import { encodeLossless } from '../base/lossless-text.ts';
-import { shebangProblem } from '../base/plain-spacing.ts';
 import type { OverlayFile } from '../tree/graft.ts';
 import { overlayPathError } from '../tree/tags/overlay-path.ts';
 import { parseTaggedName } from '../tree/tags/tags.ts';

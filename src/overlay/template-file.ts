@@ -1,8 +1,8 @@
 // Decodes a template file and parses its optional header line, which sets mode, owner and file type.
 
 import { FarmError } from '../base/errors.ts';
+import { withPlainSpaces } from '../base/files/plain-spacing.ts';
 import { decodeLossless } from '../base/lossless-text.ts';
-import { withPlainSpaces } from '../base/plain-spacing.ts';
 
 /** A numeric id, or a user or group name resolved per image. */
 export type Account = number | string;

@@ -4,8 +4,8 @@ import type { Socket } from 'node:net';
 import { resolve } from 'node:path';
 import { TLSSocket } from 'node:tls';
 import { errorMessage, FarmError, systemCode } from '../base/errors.ts';
+import { withPlainSpacing } from '../base/files/plain-spacing.ts';
 import { readInput } from '../base/files/read-input.ts';
-import { withPlainSpacing } from '../base/plain-spacing.ts';
 import type { RedfishResponse, RedfishTransport } from './redfish-response.ts';
 import type { RedfishPower } from './setting.ts';
 

@@ -4,9 +4,9 @@ import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
 import type { Clock } from '../../base/clock.ts';
 import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
+import { withPlainSpacing } from '../../base/files/plain-spacing.ts';
 import { readInput } from '../../base/files/read-input.ts';
 import type { Log } from '../../base/log.ts';
-import { withPlainSpacing } from '../../base/plain-spacing.ts';
 
 /** Each is a path or PEM text. The certificate may be followed by its issuer chain. */
 export interface TlsFiles {

@@ -2,10 +2,10 @@
 import { FarmError, hasCode } from '../../base/errors.ts';
 import { inParallel } from '../../base/in-parallel.ts';
 import { probeTcp } from '../../base/network/tcp-probe.ts';
-import { type Disruption, disruptionFinder } from '../../farm/config/disruptions.ts';
 import type { Node } from '../../farm/config/farm.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
 import type { Approve } from '../../farm/edit/edit-config.ts';
+import { type Disruption, disruptionFinder } from '../../farm/machines/disruptions.ts';
 import type { FarmStatus } from '../../farm/machines/status.ts';
 import type { NodeStatus } from '../../farm/machines/status-response.ts';
 import { fetchStatus } from '../farm-status.ts';

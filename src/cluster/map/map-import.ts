@@ -2,7 +2,7 @@
 // (docs/reference/openmosix.md 1.5).
 
 import { FarmError } from '../../base/errors.ts';
-import { withPlainSpacing } from '../../base/plain-spacing.ts';
+import { withPlainSpacing } from '../../base/files/plain-spacing.ts';
 import { formatEntries, maxNodeId, parseMap } from './map.ts';
 import type { MapWarning } from './map-entry.ts';
 

@@ -2,7 +2,7 @@
 
 import { type Ipv4, ipv4Number, parseIpv4 } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
-import { withPlainSpacing } from '../../base/plain-spacing.ts';
+import { withPlainSpacing } from '../../base/files/plain-spacing.ts';
 import { type MapEntry, type MapProblem, type MapWarning, mapWarnings, relationProblems } from './map-entry.ts';
 
 /** Places where openMosix looked for its map, newest name first; the first file that exists is the map. */

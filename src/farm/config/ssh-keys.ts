@@ -1,7 +1,7 @@
 // Generates SSH host keys and validates user keys: OpenSSH's PROTOCOL.key, RFC 4253 6.6, RFC 8709.
 
 import { createPrivateKey, createPublicKey } from 'node:crypto';
-import { noBreakSpace } from '../../base/plain-spacing.ts';
+import { noBreakSpace } from '../../base/files/plain-spacing.ts';
 import { hmac } from '../../base/secrets.ts';
 
 export interface HostKey {

@@ -4,8 +4,8 @@ import { existsSync } from 'node:fs';
 import { dirname, relative, resolve } from 'node:path';
 import { isSeq, parseDocument } from 'yaml';
 import { FarmError } from '../../base/errors.ts';
+import { withPlainSpaces } from '../../base/files/plain-spacing.ts';
 import { replaceFile } from '../../base/files/replace-file.ts';
-import { withPlainSpaces } from '../../base/plain-spacing.ts';
 import {
   imageNamePattern,
   isPackageName,

@@ -1,5 +1,5 @@
 // Splits the text of a table into rows and cells, and writes a row (RFC 4180).
-import { noBreakSpace } from '../../base/plain-spacing.ts';
+import { noBreakSpace } from '../../base/files/plain-spacing.ts';
 import { invalid } from './imported.ts';
 
 export interface Row {

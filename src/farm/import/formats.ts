@@ -1,5 +1,5 @@
 // Recognises the format of a list of machines, and reads it: `farm node import`.
-import { withPlainSpaces } from '../../base/plain-spacing.ts';
+import { withPlainSpaces } from '../../base/files/plain-spacing.ts';
 import { withYamlSpacing } from '../../base/yaml/spacing.ts';
 import { hasHeading, importCsv } from './csv.ts';
 import { type IsFarmAddress, importDhcpd } from './dhcpd.ts';

@@ -3,8 +3,8 @@
 import { readdirSync, realpathSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { errorMessage, systemCode } from '../../base/errors.ts';
+import { withPlainSpaces } from '../../base/files/plain-spacing.ts';
 import { readInput } from '../../base/files/read-input.ts';
-import { withPlainSpaces } from '../../base/plain-spacing.ts';
 import { invalid, type MachineList } from './imported.ts';
 import { listText } from './list-text.ts';
 

@@ -1,6 +1,6 @@
 // Decodes a list as UTF-8, UTF-16 or Windows-1252, with any line endings. Rejects workbooks and other binary files.
 
-import { withPlainLineEnds } from '../../base/plain-spacing.ts';
+import { withPlainLineEnds } from '../../base/files/plain-spacing.ts';
 import { invalid } from './imported.ts';
 import { decodeWindows1252 } from './windows-1252.ts';
 

@@ -1,10 +1,10 @@
 // Remembers the running nodes that a change of farm.yaml has disrupted, until they boot again or the change is undone.
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
-import { type Disruption, disruptionFinder } from '../config/disruptions.ts';
 import type { Farm, Node } from '../config/farm.ts';
 import { foldNames } from '../config/host-range.ts';
 import type { FollowedFarm } from '../published/live.ts';
+import { type Disruption, disruptionFinder } from './disruptions.ts';
 import { isSilent, type SeenMachine } from './observed.ts';
 import { disruptionCheck, type Problem } from './status-response.ts';
 

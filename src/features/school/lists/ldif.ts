@@ -1,6 +1,6 @@
 // Reads users from LDIF (RFC 2849) with RFC 2307 and RFC 2798 attributes.
 
-import { withPlainSpaces } from '../../../base/plain-spacing.ts';
+import { withPlainSpaces } from '../../../base/files/plain-spacing.ts';
 import { type AccountStatus, dayMs, shadowStatus } from '../../../farm/config/users/account-status.ts';
 import type { Person, Secret, UserProblem } from '../../../farm/users/person.ts';
 import { splitName } from '../import/login-names.ts';

@@ -1,6 +1,6 @@
 // Tells what a change of farm.yaml does to a node that was running before it. Pure.
-import { type Farm, macsOf, type Node } from './farm.ts';
-import { indexFarm } from './registry.ts';
+import { type Farm, macsOf, type Node } from '../config/farm.ts';
+import { indexFarm } from '../config/registry.ts';
 
 export interface Disruption {
   /** The change, as in `its address changes`. */
