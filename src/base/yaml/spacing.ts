@@ -1,5 +1,5 @@
 // Repairs the line ends and no-break spaces that keep a text from being the YAML that it looks like.
-import { noBreakSpace, withPlainLineEnds, withPlainSpaces } from '../plain-spacing.ts';
+import { noBreakSpace, withPlainLineEnds, withPlainSpaces } from '../files/plain-spacing.ts';
 
 /** A quoted scalar, or a run of blanks. */
 const token = /(?<![^\s[{,:])(?:"(?:[^"\\\n]|\\.)*"|'[^'\n]*')|[ \t\u00a0\u2007\u202f]+/g;
