@@ -12,8 +12,6 @@ const parsers = {
   'farm/edit/history/records.ts': 'a schema',
   'farm/machines/action-commands.ts': 'a schema',
   'farm/machines/action-store.ts': 'a schema',
-  'farm/managed/given-lines.ts': 'a schema',
-  'farm/managed/notices.ts': 'a schema',
   'image/boot/initramfs-parts.ts': 'a schema',
   'image/manifest.ts': 'isManifest',
   'image/oci/challenge.ts': 'readToken looks at the type of the one field that it takes',

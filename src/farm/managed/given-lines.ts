@@ -4,18 +4,25 @@
 import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import * as z from 'zod';
 import { unlessMissing } from '../../base/disk/async-fs.ts';
-import { errorMessage, FarmError, systemCode, unlessGone } from '../../base/errors.ts';
+import { errorMessage, FarmError, systemCode, unlessGone, WireError } from '../../base/errors.ts';
+import { fields, integer, readJson, texts } from '../../base/fields.ts';
+import { chownToDirectoryOwner, makeOwnedDirectory } from '../../base/files/owner.ts';
+import { replaceFile } from '../../base/files/replace-file.ts';
 import type { OverlayFile } from '../../tree/graft.ts';
 import { parseTaggedName, rankTag, type TagClient } from '../../tree/tags/tags.ts';
 import { stateDirectory } from '../config/directory.ts';
-import { writeRecord } from '../edit/history/records.ts';
 import { lineRules } from './line-rules.ts';
 import { trimmedLines } from './merge-lines.ts';
 
 /** `files` has the lines by the overlay's path, tag included. */
-const recordSchema = z.object({ version: z.literal(1), files: z.record(z.string(), z.array(z.string())) });
+function readRecord(value: unknown): Map<string, readonly string[]> {
+  const record = fields(value, 'the record');
+  integer(record, 'version', 1, 1);
+  const files = fields(record.get('files'), 'files');
+  const all = Number.POSITIVE_INFINITY;
+  return new Map([...files.keys()].map((path) => [path, texts(files, path, all, all)]));
+}
 
 export type GivenLines = ReadonlyMap<string, readonly string[]>;
 
@@ -25,9 +32,9 @@ function recordPath(directory: string): string {
 
 function parseRecord(path: string, text: string | undefined): Map<string, readonly string[]> {
   try {
-    return new Map(text === undefined ? [] : Object.entries(recordSchema.parse(JSON.parse(text)).files));
+    return text === undefined ? new Map() : readJson(text, readRecord);
   } catch (error) {
-    if (!(error instanceof SyntaxError || error instanceof z.ZodError)) throw error;
+    if (!(error instanceof WireError)) throw error;
     const hint = 'get it back with farm restore, or delete it; farm then forgets which keys were revoked until now';
     throw new FarmError('private.given-lines', `${path} is damaged`, hint, error);
   }
@@ -47,7 +54,10 @@ export function rememberGivenLines(directory: string, overlay: readonly OverlayF
       path,
       unlessGone(() => readFileSync(path, 'utf8')),
     );
-    if (addLines(files, overlay)) writeRecord(path, { version: 1, files: Object.fromEntries(files) });
+    if (!addLines(files, overlay)) return [];
+    makeOwnedDirectory(stateDirectory(directory), 0o700);
+    replaceFile(path, `${JSON.stringify({ version: 1, files: Object.fromEntries(files) })}\n`, 0o600);
+    chownToDirectoryOwner(path, stateDirectory(directory));
     return [];
   } catch (error) {
     if (!(error instanceof FarmError) && systemCode(error) === undefined) throw error;

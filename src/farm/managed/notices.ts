@@ -3,16 +3,18 @@
 import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import * as z from 'zod';
 import { renameAsync, unlessMissing, unlinkAsync, withOpenFile, writeFullyAsync } from '../../base/disk/async-fs.ts';
-import { unlessError } from '../../base/errors.ts';
+import { unlessError, WireError } from '../../base/errors.ts';
+import { list, readJson } from '../../base/fields.ts';
 import { chownToDirectoryOwnerAsync } from '../../base/files/owner.ts';
+import { objectSchema, textUpTo } from '../../base/schema.ts';
 import { privateDirectory } from '../config/directory.ts';
 
-const noticesSchema = z.array(z.object({ says: z.string(), remedy: z.string() }));
+const all = Number.POSITIVE_INFINITY;
+const readNotice = objectSchema({ says: textUpTo(all), remedy: textUpTo(all) });
 
 /** `says` follows the names of the nodes. */
-export type Notice = z.output<typeof noticesSchema>[number];
+export type Notice = ReturnType<typeof readNotice>;
 
 function noticesPath(farm: string, node: string): string {
   return join(privateDirectory(farm, node), 'notices.json');
@@ -36,9 +38,9 @@ export function readNotices(farm: string, node: string): readonly Notice[] {
   const path = noticesPath(farm, node);
   const text = unlessError(['ENOENT', 'ENOTDIR', 'EACCES'], () => readFileSync(path, 'utf8'));
   try {
-    return text === undefined ? [] : noticesSchema.parse(JSON.parse(text));
+    return readJson(text ?? '[]', (value) => list(new Map([['notices', value]]), 'notices', all, readNotice));
   } catch (error) {
-    if (!(error instanceof SyntaxError || error instanceof z.ZodError)) throw error;
+    if (!(error instanceof WireError)) throw error;
     return [{ says: `${path} is damaged`, remedy: 'restart the node, and the server writes it again' }];
   }
 }

@@ -2,7 +2,6 @@
 import { posix } from 'node:path';
 import { permissionKeys } from '../../tree/private/rows.ts';
 import type { Farm } from '../config/farm.ts';
-import { GivenIds } from '../edit/history/given-ids.ts';
 import { isUntouched, type NodeFiles, type Place } from './node-files.ts';
 
 /** These are the farm's even while it leaves them out. */
@@ -46,7 +45,7 @@ export async function changedOwnedFiles(files: NodeFiles, farm: Accounts): Promi
     ({ path, below }) => below === undefined && accountDirectories.includes(posix.dirname(path)),
   );
   if (added.length > 0) {
-    const isAccount = accountTest(farm);
+    const isAccount = await accountTest(farm);
     for (const place of added) {
       if (isAccount(posix.basename(place.path)) || generatedText.test((await files.ownText(place))?.text ?? ''))
         changed.push(place);
@@ -71,7 +70,9 @@ const generatedText =
   /^(# `ssh_keys` of \S+ in farm\.yaml\.|\{ "(userName|groupName)": ".*"disposition": "regular" \})/;
 
 /** Returns a test for the file names of the farm's present and former accounts. Those of local accounts fail it. */
-function accountTest({ directory, users, groups }: Accounts): (name: string) => boolean {
+async function accountTest({ directory, users, groups }: Accounts): Promise<(name: string) => boolean> {
+  // Few NFS processes ever get here, and the others need no memory for zod.
+  const { GivenIds } = await import('../edit/history/given-ids.ts');
   const { holders, gids } = new GivenIds(directory);
   const accounts = [...users, ...[...holders.values()].map(({ login, uid }) => ({ name: login, uid }))];
   const ofUsers = new Set(accounts.flatMap(({ name, uid }) => [name, String(uid)]));
