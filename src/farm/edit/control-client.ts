@@ -78,6 +78,8 @@ export async function isServed(farm: string): Promise<boolean> {
 function rethrowUnlessAbsent(farm: string, error: unknown): undefined {
   const code = systemCode(error);
   if (code === 'ECONNREFUSED' || code === 'ENOENT' || code === 'EINVAL') return undefined;
+  if (code === 'ECONNRESET' || code === 'EPIPE')
+    throw new FarmError('serve.silent', 'farm serve ended before it answered', 'repeat the command', error);
   if (code !== 'EACCES') throw error;
   throw new FarmError(
     'serve.denied',
