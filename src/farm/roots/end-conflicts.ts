@@ -1,8 +1,8 @@
 // Carries out `farm private revert` and `keep`: in the NFS process that has the tree, or in the command if none runs.
 import type { Clock } from '../../base/clock.ts';
 import { errorMessage, FarmError } from '../../base/errors.ts';
-import { flag, text } from '../../base/fields.ts';
-import { enumOf, listOf, objectSchema, optional } from '../../base/schema.ts';
+import { flag } from '../../base/fields.ts';
+import { enumOf, listOf, objectSchema, optional, textUpTo } from '../../base/schema.ts';
 import { runCooperatively } from '../../base/steps.ts';
 import { PrivateStore } from '../../tree/private/private-store.ts';
 import { lastVersion } from '../../tree/private/read-private.ts';
@@ -20,6 +20,7 @@ import { outlastsBoot } from './settle-tree.ts';
 export const treeRequestPath = '/private/change';
 
 const all = Number.POSITIVE_INFINITY;
+const text = textUpTo(all);
 
 /** Paths are byte strings. */
 export const readTreeRequest = objectSchema({

@@ -5,7 +5,7 @@ import type { Log } from '../../base/log.ts';
 import type { LayeredTree } from '../../tree/private/layered-tree.ts';
 import type { PrivateStore } from '../../tree/private/private-store.ts';
 import { isAtOrBelow, type Root } from '../../tree/private/root.ts';
-import { dropCopies, forgetChanges, keptPaths } from '../../tree/updates/boot.ts';
+import { dropCopies, forgetChanges, keepMore, keptPaths } from '../../tree/updates/boot.ts';
 import type { TreeConflict } from '../../tree/updates/conflicts.ts';
 import type { Node } from '../config/farm.ts';
 import { isManaged } from '../managed/managed-files.ts';
@@ -35,6 +35,11 @@ export async function settleAtBoot({ node, store, tree }: OpenTree, clock: Clock
     const remedy = `check the disk of state/private, and restart ${node.name}`;
     log('error', 'private.unsettled', { node: node.name, error: errorMessage(error), remedy });
   }
+}
+
+/** Call when farm.yaml may have changed under a running node. */
+export function followForget(node: Node, store: PrivateStore): Promise<void> {
+  return keepMore(store, exceptions(node));
 }
 
 /** Returns false for a conflict that the node's next boot ends. */

@@ -41,7 +41,7 @@ import {
 } from './end-conflicts.ts';
 import { Preloads } from './preloads.ts';
 import { removingPrivate } from './private-directories.ts';
-import { settleAtBoot } from './settle-tree.ts';
+import { followForget, settleAtBoot } from './settle-tree.ts';
 import { SharedTrees } from './shared-trees.ts';
 import { TreeTaskQueue } from './tree-work.ts';
 
@@ -155,8 +155,11 @@ export class NodeViews implements NfsExports {
   /** Does it again later, since until then the node can write back an old version from its cache. */
   private enforce(name: string, store: PrivateStore): Promise<void> {
     const enforce = async () => {
-      if (this.open.get(name)?.store === store)
-        await enforceManagedFiles(this.live.published.farm, store, this.clock, this.log);
+      const { farm, byName } = this.live.published;
+      const node = byName.get(name);
+      if (this.open.get(name)?.store !== store) return;
+      if (node !== undefined) await followForget(node, store).catch((error: unknown) => this.logError(error));
+      await enforceManagedFiles(farm, store, this.clock, this.log);
     };
     clearTimeout(this.repeats.get(name));
     this.repeats.set(name, setTimeout(() => this.isClosed || this.enqueue(name, enforce), cacheLifeMs).unref());

@@ -1,16 +1,17 @@
 // Adapts a private state to another image version or to other overlays.
 import { systemCode } from '../../base/errors.ts';
-import type { Steps } from '../../base/steps.ts';
+import { forEach, type Steps } from '../../base/steps.ts';
 import type { Base } from '../base.ts';
 import type { Change } from './changes.ts';
 import { journalFormat } from './changes.ts';
-import { type ImageHistory, inferOrigins, type StoredBase } from './infer-origins.ts';
+import { type ImageHistory, inferOrigins, type StoredBase, versionOf } from './infer-origins.ts';
 import { mergeable, mergeDirectories } from './merge-directories.ts';
 import type { PrivateState } from './private-state.ts';
 import { rebase, withPath } from './rebase.ts';
 import { reconcile } from './reconcile.ts';
 import { renumber } from './renumber.ts';
 import type { Root } from './root.ts';
+import type { PrivateObject } from './rows.ts';
 import { copyOf } from './snapshot.ts';
 
 export interface Adapted {
@@ -58,12 +59,29 @@ export function* adaptStored(
   let isRewritten = state !== root.state || isOtherVersion;
   if (isOldFormat && (yield* inferOrigins(rebased, versions, journalMadeMs))) isRewritten = true;
   if (start !== undefined) state.start = { ...start, version: root.base.version, format: journalFormat };
-  // With its own copy of a list of accounts, the node sees the same ids before and after.
-  if (earlier !== undefined)
-    yield* renumber({ ...root, base: earlier, state: yield* rebase({ ...root, base: earlier }) }, rebased);
+  const renumberFrom = function* (base: Base | undefined, isChosen?: (object: PrivateObject) => boolean) {
+    // With its own copy of a list of accounts, the node sees the same ids before and after.
+    const before = base && { ...root, base, state: yield* rebase({ ...root, base }) };
+    if (before !== undefined && (yield* renumber(before, rebased, isChosen))) isRewritten = true;
+  };
+  // Format 1 kept the ids of the version with which each file was written.
+  const numbering = (object: PrivateObject) => versionOf(versions, object, journalMadeMs);
+  if (!isOldFormat) yield* renumberFrom(earlier);
+  else
+    for (const version of yield* distinct(state, numbering))
+      yield* renumberFrom(version.load(), (object) => numbering(object) === version);
   const merges = (yield* mergeable(rebased)).length > 0;
   if (merges) yield* mergeDirectories(rebased);
   return yield* reconciled(rebased, isRewritten || merges);
+}
+
+function* distinct<Value>(state: PrivateState, pick: (object: PrivateObject) => Value | undefined): Steps<Set<Value>> {
+  const found = new Set<Value>();
+  yield* forEach(state.objects.values(), (object) => {
+    const value = pick(object);
+    if (value !== undefined) found.add(value);
+  });
+  return found;
 }
 
 /** Adapts a state that is being served over `earlier` to other overlays, and leaves it unchanged. */

@@ -61,7 +61,16 @@ function milliseconds({ ctime }: Pick<PrivateObject, 'ctime'>): number {
  * `journalMadeMs` it is the recorded one. Before that, the node need not have booted the newest yet.
  */
 function versionsAt(history: readonly StoredBase[], timeMs: number, journalMadeMs: number): readonly StoredBase[] {
-  return history.filter(({ builtMs }) => builtMs <= timeMs).slice(0, timeMs >= journalMadeMs ? 1 : 2);
+  return timeMs >= journalMadeMs ? history.slice(0, 1) : history.filter(({ builtMs }) => builtMs <= timeMs).slice(0, 2);
+}
+
+/** Returns the version that the node most likely had at its last change of an object. */
+export function versionOf(
+  history: readonly StoredBase[],
+  object: PrivateObject,
+  journalMadeMs: number,
+): StoredBase | undefined {
+  return versionsAt(history, milliseconds(object), journalMadeMs)[0] ?? history[0];
 }
 
 /** Takes the origin from the version that the node had at its last change of the path. */
@@ -79,8 +88,9 @@ function* inferredOrigin(
   if (isMadeDirectory && !hasReplaced) return undefined;
   // Earlier overlays are not stored.
   if (below?.kind !== 'directory' && below !== undefined && below.id >= firstOverlayId) return originOf(unknown, below);
-  const timeMs = own === undefined ? Number.POSITIVE_INFINITY : milliseconds(own);
-  const [base, older] = versionsAt(history, timeMs, journalMadeMs).map(({ load }) => load());
+  // A removal has no time of its own.
+  const versions = own === undefined ? history.slice(0, 2) : versionsAt(history, milliseconds(own), journalMadeMs);
+  const [base, older] = versions.map(({ load }) => load());
   const earlier = base && baseAt({ base, client }, path);
   if (below?.kind === 'directory' && isMadeDirectory && earlier?.kind !== 'directory')
     return originOf(unknownDirectory, below);

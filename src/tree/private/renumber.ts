@@ -17,7 +17,7 @@ const lastSystemId = 999;
 const containerStores = ['/var/lib/containerd', '/var/lib/containers', '/var/lib/docker'];
 
 /** Renumbers the objects of `after`, whose state is not being served. Returns true if any has changed. */
-export function* renumber(before: Root, after: Root): Steps<boolean> {
+export function* renumber(before: Root, after: Root, isChosen = (_object: PrivateObject) => true): Steps<boolean> {
   const { state } = after;
   if (state.objects.size === 0) return false;
   let hasChanged = false;
@@ -29,7 +29,7 @@ export function* renumber(before: Root, after: Root): Steps<boolean> {
       (id >= firstPrivateId || overrides?.[key] !== undefined) && !foreign.has(id);
     yield* forEach(state.objects.values(), (object) => {
       const id = ids.get(object[key]);
-      if (id === undefined || !isOwn(object)) return;
+      if (id === undefined || !isOwn(object) || !isChosen(object)) return;
       state.set({ ...object, [key]: id, ctime: nextTime(object.ctime) });
       hasChanged = true;
     });

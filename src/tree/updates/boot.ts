@@ -32,6 +32,19 @@ export async function forgetChanges(
   });
 }
 
+/** Records that the profile now keeps more than at the node's boot, so that the next boot does not delete that. */
+export async function keepMore(store: PrivateStore, except: readonly string[] | undefined): Promise<void> {
+  const before = store.root.state.start?.keeps;
+  if (before === undefined) return;
+  const keeps = except && [...new Set([...before, ...keptPaths(store.root, except)])];
+  if (keeps?.length === before.length) return;
+  await store.exclusively(async () => {
+    const { start, ids } = store.root.state;
+    if (start !== undefined) await store.commit([{ start: { ...start, keeps, next: ids.unused } }]);
+  });
+  await store.stable();
+}
+
 function forgottenFate(
   root: Root,
   edit: Edit,

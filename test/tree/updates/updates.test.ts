@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { Journal } from '../../../src/base/journal/journal.ts';
 import { graft, type OverlayFile } from '../../../src/tree/graft.ts';
+import { keepMore } from '../../../src/tree/updates/boot.ts';
 import { revertPaths } from '../../../src/tree/updates/revert.ts';
 import { imageOf, type Layout, TestNode } from './node.ts';
 
@@ -245,6 +246,17 @@ describe('forgetting', () => {
     });
   });
 
+  it.each([[undefined], [['/etc']]])(
+    'deletes nothing that the profile has kept for a while without a boot: %j',
+    async (except) => {
+      node = await TestNode.booted(layout);
+      await node.boot(undefined, []);
+      await keepMore(node.store, except);
+      await node.write('/etc/motd', 'meant to stay');
+      expect(await node.text(`${await node.boot(undefined, [])}/etc/motd`)).toBe('meant to stay');
+    },
+  );
+
   it('a clean node sets nothing aside', async () => {
     node = await TestNode.booted(layout);
     expect([await node.boot(undefined, []), node.has('/.farm-discarded')]).toEqual([undefined, false]);
@@ -299,10 +311,13 @@ describe('a journal of format 1', () => {
   };
 
   async function changeAll(): Promise<void> {
-    node = await TestNode.booted(first);
+    node = new TestNode();
+    node.nowMs = 1_000_000; // long before its journal was made
+    await node.boot(imageOf(first));
     await node.replace('/etc/a', 'mine');
     await node.write('/etc/b', 'mine');
-    await node.write('/srv/state', 'state');
+    await node.change('/etc/b', {}); // journals its times
+    await node.mkdir('/srv/state');
     await node.change('/secret', { mode: 0o700 });
     await node.mkdir('/opt/acme');
     await node.remove('/opt/app');
@@ -352,6 +367,24 @@ describe('a journal of format 1', () => {
     if (when === 'after') await node.replace('/etc/a', 'mine');
     await downgrade();
     expect(node.conflicts()).toEqual(expected);
+  });
+
+  it('shows a removal that hides an update, and renumbers the files of an earlier version', async () => {
+    const withId = (id: number) => ({ '/etc/passwd': `munge:x:${id}:1::/:\n`, '/etc/c': `for ${id}` });
+    node = new TestNode();
+    node.nowMs = 1_000_000;
+    await node.boot(imageOf(withId(100)));
+    await node.mkdir('/seed', { uid: 100 });
+    await node.remove('/etc/c');
+    // Without the earlier version, the boot renumbers nothing.
+    const stored = node.stored.splice(0);
+    await node.boot(imageOf(withId(102)));
+    node.stored.push(...stored);
+    expect(owners('/seed')).toEqual([100]);
+    await downgrade();
+    await node.open();
+    await node.open();
+    expect([owners('/seed'), node.conflicts()]).toEqual([[102], ['/etc/c removed changed']]);
   });
 
   it('shows an update that it hides already, and without the old version every changed file', async () => {
