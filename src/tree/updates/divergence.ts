@@ -31,7 +31,7 @@ export interface Divergence {
 /** Leaves out logs and caches. */
 export function* divergences(root: Root): Steps<readonly Divergence[]> {
   const found: Divergence[] = [];
-  for (const edit of yield* findEdits(root, (each) => mayDiverge(root, each) && !isVolatile(each.path))) {
+  for (const edit of yield* findEdits(root, (each) => mayDiverge(root, each) && !isVolatile(root, each))) {
     const divergence = yield* compare(root, edit);
     if (divergence !== undefined) found.push(divergence);
     yield;

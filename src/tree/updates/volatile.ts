@@ -1,5 +1,6 @@
 // The paths that every system rewrites as it runs. A node keeps its versions of them, and they are never conflicts.
-import { isAtOrBelow } from '../private/root.ts';
+import type { Edit } from '../private/edits.ts';
+import { isAtOrBelow, objectOf, type Root } from '../private/root.ts';
 import { isDiscardedPath } from './restore.ts';
 
 const volatilePaths = [
@@ -8,7 +9,10 @@ const volatilePaths = [
   '/var/backups',
   '/var/cache',
   '/var/lib/apt/lists',
+  '/var/lib/dbus/machine-id',
   '/var/lib/logrotate',
+  '/var/lib/munge/munged.seed',
+  '/var/lib/nfs/state',
   '/var/lib/systemd/catalog',
   '/var/lib/systemd/random-seed',
   '/var/lib/systemd/timers',
@@ -22,6 +26,17 @@ const volatilePaths = [
 /** Caches of programs, and the backups that useradd makes. */
 const volatilePattern = /\/(__pycache__|\.cache)(\/|$)|^\/etc\/(passwd|shadow|group|gshadow|subuid|subgid)-$/;
 
-export function isVolatile(path: string): boolean {
-  return volatilePaths.some((top) => isAtOrBelow(path, top)) || volatilePattern.test(path) || isDiscardedPath(path);
+/** At each boot, Debian's systemd-tmpfiles replaces this file by a link. Other systems leave it to the user. */
+function isLocaleLink(root: Root, { path, id }: Edit): boolean {
+  return path === '/etc/default/locale' && id !== undefined && objectOf(root, id)?.target === '../locale.conf';
+}
+
+export function isVolatile(root: Root, edit: Edit): boolean {
+  const { path } = edit;
+  return (
+    isLocaleLink(root, edit) ||
+    volatilePaths.some((top) => isAtOrBelow(path, top)) ||
+    volatilePattern.test(path) ||
+    isDiscardedPath(path)
+  );
 }

@@ -94,6 +94,17 @@ it('logs and caches are no conflicts', async () => {
   expect([node.conflicts(), await node.text('/var/log/dpkg.log')]).toEqual([['/etc/motd changed changed'], 'mine']);
 });
 
+it("a new language is no conflict with the link that each boot makes, but it is with a user's file", async () => {
+  const path = '/etc/default/locale';
+  const german = imageOf({ [path]: 'LANG=de_DE.UTF-8' });
+  node = await TestNode.booted({ [path]: 'LANG=C.UTF-8' });
+  await node.write(path, 'LANG=fr_FR.UTF-8');
+  expect(node.conflicts(german)).toEqual([`${path} changed changed`]);
+  await node.remove(path);
+  await node.symlink(path, '../locale.conf');
+  expect(node.conflicts(german)).toEqual([]);
+});
+
 describe('under a running node', () => {
   it('a directory keeps its handle when an overlay adds files to it, across a restart, and when those go', async () => {
     node = await TestNode.booted({ '/opt': {} });
