@@ -155,6 +155,8 @@ function storageFindings(farm: Farm, hasAccounts: boolean): readonly Finding[] {
 
 function findingsText(findings: readonly Finding[]): string {
   const rows = table(findings.map(({ check, state, says }) => [marks[state], check, says]));
-  const hints = findings.flatMap(({ check, remedy }) => (remedy === undefined ? [] : [`  ${check}: ${remedy}\n`]));
+  const hints = findings.flatMap(({ check, remedy }) =>
+    remedy === undefined ? [] : [`  ${check}: ${remedy.replaceAll('\n', '\n    ')}\n`],
+  );
   return hints.length === 0 ? rows : `${rows}\nto do:\n${hints.join('')}`;
 }

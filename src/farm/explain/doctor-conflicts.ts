@@ -44,7 +44,7 @@ function nameOf({ path, node }: ShownConflict): string {
 
 function finding(nodes: string, says: string): NodeFinding {
   const remedy = conflictCommands(nodes)
-    .map(([purpose, command]) => `${purpose}: ${command}`)
-    .join('; ');
+    .map(([purpose, command]) => `to ${purpose}: ${command}`)
+    .join('\n');
   return { check: 'conflicts', state: 'warn', says, remedy, nodes: unfoldNames(nodes) };
 }
