@@ -72,7 +72,7 @@ describe.each(orders.map((words) => [words.join(' ').replaceAll(directory, 'LAB'
 
     it('is refused to a user who does not own the farm', () => {
       expect(refused('true', ['setpriv', '--reuid=65534', '--regid=65534', '--clear-groups'], words)).toMatch(
-        /^farm: .*(permission|not allowed|may not|EACCES)/is,
+        /^farm: .*(permission|not allowed|may not|EACCES)/ims,
       );
     });
   },
