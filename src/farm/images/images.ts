@@ -12,6 +12,7 @@ import { imageBase } from '../../tree/image-base.ts';
 import { imagesDirectory } from '../config/directory.ts';
 import { withOwners } from '../published/file-owners.ts';
 import { openrcFiles } from './openrc.ts';
+import { withoutUnusedPodmanSettings } from './podman-settings.ts';
 import { withImageContents } from './prepended-files.ts';
 import { manifestOf, storedVersion } from './stored-images.ts';
 
@@ -103,7 +104,7 @@ export class Images {
   }
 
   private *grafting(image: Base, files: readonly OverlayFile[]): Steps<Grafted> {
-    const owned = withOwners(files, join(this.directory, image.version, 'root'));
+    const owned = withOwners(withoutUnusedPodmanSettings(files, image), join(this.directory, image.version, 'root'));
     const overlay = [...openrcFiles(image), ...withImageContents(owned, image)];
     const snapshot = this.snapshot(image.version, files);
     return yield* grafting(image, snapshot === undefined ? overlay : [...overlay, snapshot]);

@@ -1,0 +1,20 @@
+// Which images get farm's settings for Podman.
+import { expect, it } from 'vitest';
+import { builtinOverlays } from '../../../src/cli/package.ts';
+import { parseFarm } from '../../../src/farm/config/config.ts';
+import { withoutUnusedPodmanSettings } from '../../../src/farm/images/podman-settings.ts';
+import { trialOverlay } from '../../../src/farm/published/farm-overlay.ts';
+import { temporaryDirectory, testImage } from '../../tree/fixtures.ts';
+
+it.each([
+  ['podman', ['usr/share/containers/storage.conf']],
+  ['other', []],
+])('an image with /usr/bin/%s gets %j', (program, expected) => {
+  const directory = temporaryDirectory();
+  const yaml =
+    'name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\nusers: { ann: { uid: 1001 } }\n';
+  const { files } = trialOverlay(parseFarm(yaml, directory), directory, builtinOverlays);
+  const image = testImage('test/000000000001', { 'usr/': '', 'usr/bin/': '', [`usr/bin/${program}`]: 'a program' });
+  const paths = withoutUnusedPodmanSettings(files, image).map(({ path }) => path);
+  expect(paths.filter((path) => path.includes('containers'))).toEqual(expected);
+});
