@@ -247,7 +247,10 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
   });
 
   it('adds the next machine that netboots, ignoring DHCP from operating systems', async () => {
-    expect(() => farm(directory, 'node', 'remove', 'late')).toThrow(/late is running, and loses its root/);
+    // Only there can the command reach the node.
+    expect(() => inside('server', command, '-C', directory, 'node', 'remove', 'late')).toThrow(
+      /late is running, and loses its root/,
+    );
     await changeNodes(2, 'node', 'remove', 'late', '--force');
     await expect
       .poll(() => farm(directory, 'status'))
