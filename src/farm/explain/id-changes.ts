@@ -22,8 +22,8 @@ function changesOf(kind: string, before: ReadonlyMap<string, number>, after: Rea
   return [...before].flatMap(([name, id]) => {
     const now = after.get(name);
     if (now !== undefined) return now === id ? [] : [`${kind} ${name} ${id} -> ${now}`];
-    const heir = [...after].find(([other, otherId]) => otherId === id && before.get(other) !== id)?.[0];
-    return heir === undefined ? [] : [`${kind} ${name} is gone and ${heir} has its id ${id}`];
+    const successor = [...after].find(([other, otherId]) => otherId === id && before.get(other) !== id)?.[0];
+    return successor === undefined ? [] : [`${kind} ${name} is gone and ${successor} has its id ${id}`];
   });
 }
 
