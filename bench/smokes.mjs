@@ -18,6 +18,7 @@ const benchmarks = [
   'http/run.mjs',
   'registry/run.mjs',
   'tree/run.mjs',
+  'conflicts/run.mjs',
   'page/run.mjs',
   'cluster/run.mjs',
   'micro/run.mjs nfs-rpc',
