@@ -106,7 +106,7 @@ describe('on this machine, a server runs after installing', () => {
 
 test('under systemd, farm init --yes configures the interface and starts the service', async () => {
   const { run } = await freshWithPackages({ systemd: true });
-  await run(`dpkg -i packages/farm_*.deb; until [ -S /run/systemd/private ]; do sleep 0.1; done; systemctl is-system-running --wait || true
+  await run(`until [ -S /run/systemd/private ]; do sleep 0.1; done; dpkg -i packages/farm_*.deb; systemctl is-system-running --wait || true
     systemctl start systemd-networkd; ip link add eth1 type veth peer name pc; ip link set pc up`);
   expect(await run('farm init room --interface eth1 --yes')).toContain(
     'eth1 has 10.11.0.1/24; systemd-networkd keeps it in',
