@@ -14,7 +14,7 @@ import { unifiedDiff } from './overlay-content.ts';
 const maxDiffBytes = 256 * 1024;
 const dpkgStatus = '/var/lib/dpkg/status';
 
-/** One side of a comparison. */
+/** The image's or the node's side of a comparison. */
 interface Version {
   readonly object: PrivateObject | BaseObject;
   readonly content: Content | undefined;

@@ -27,7 +27,7 @@ export function printWarning({ says, remedy }: ConfigWarning): void {
   process.stderr.write(`warning: ${says}\n  ${remedy}\n`);
 }
 
-/** What was wrong before the edit is left to `farm doctor`. */
+/** Problems that are older than the edit are left to `farm doctor`. */
 function warnOfAddresses({ farm, previous }: EditedFarm): void {
   const warnings = [...addressWarnings(farm, previous), ...nameWarnings(farm)];
   if (warnings.length === 0) return;

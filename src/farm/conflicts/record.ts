@@ -16,7 +16,7 @@ const readHead = objectSchema({
   /** The stamps of stamps.ts, taken before the scan. */
   bases: anyText,
   trees: text,
-  /** One stamp for each tree in which a write can begin or end a conflict. */
+  /** The stamps of the trees in which a write can begin or end a conflict. */
   watched: listOf(all, text),
   summary: inner(readConflictSummary),
 });

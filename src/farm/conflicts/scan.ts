@@ -36,7 +36,7 @@ export function scanTrees(
       const isCurrent = lastVersion(privateDirectory(directory, node.name)) === images.current(node.profile.image);
       const conflicts = treeConflicts(farm, node, images);
       byNode.set(node.name, conflicts);
-      // What a node writes over the current version is no conflict.
+      // A node's writes over the current version are no conflict.
       if (isCurrent && conflicts.length === 0) continue;
     } catch (error) {
       if (systemCode(error) === undefined) throw error;

@@ -9,9 +9,9 @@ export const anyText = textUpTo(all);
 
 export const conflictFields = {
   path: anyText,
-  /** What the node did. */
+  /** The node's change. */
   node: enumOf(['changed', 'added', 'removed', 'owner', 'mode', 'packages']),
-  /** What the image or an overlay did afterwards. */
+  /** The later change of the image or an overlay. */
   image: enumOf(['changed', 'added', 'removed']),
 };
 

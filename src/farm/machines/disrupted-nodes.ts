@@ -39,7 +39,7 @@ export class DisruptedNodes {
     live.onPublish(({ farm }) => this.follow(farm));
   }
 
-  /** Of an earlier farm.yaml, the server knows only the addresses with which the machines have booted. */
+  /** The server knows only one thing of an earlier farm.yaml: the addresses with which the machines have booted. */
   private readdressedWhileStopped(): readonly Node[] {
     return this.farm.nodes.flatMap((node) => {
       const machine = this.machineOf(node);

@@ -5,7 +5,7 @@ import { indexFarm } from '../config/registry.ts';
 export interface Disruption {
   /** The change, as in `its address changes`. */
   readonly cause: string;
-  /** What follows, as in `loses its root file system`. */
+  /** The consequence, as in `loses its root file system`. */
   readonly effect: string;
   /** True if programs on the node hang or fail. */
   readonly losesFiles: boolean;

@@ -7,9 +7,9 @@ import { changedPackages } from './packages.ts';
 export interface TreeConflict {
   /** An absolute path as a byte string. For packages, it is the directory of their database. */
   readonly path: string;
-  /** What the node did. */
+  /** The node's change. */
   readonly node: Exclude<Divergence['node'], 'copy'> | 'packages';
-  /** What the image or an overlay did afterwards. */
+  /** The later change of the image or an overlay. */
   readonly image: Divergence['image'];
   /** One path, or all those of the packages. */
   readonly parts: readonly Divergence[];
