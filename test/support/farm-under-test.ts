@@ -20,11 +20,9 @@ const supervisor: string = join(top, 'dist', 'lab', 'supervisor.js');
 /** Images are built once and shared across test files and runs. Versions are content-addressed. */
 export const sharedImages: string = join(top, '.farm', 'images');
 
+/** Returns the command's output. Its standard error is printed, and is also part of the error if it fails. */
 export function farm(directory: string, ...args: readonly string[]): string {
-  return execFileSync(process.execPath, [command, '-C', directory, ...args], {
-    encoding: 'utf8',
-    stdio: ['ignore', 'pipe', 'inherit'],
-  });
+  return execFileSync(process.execPath, [command, '-C', directory, ...args], { encoding: 'utf8' });
 }
 
 /** Creates a fresh farm in `.farm/<name>` with the given image and root autologin on the consoles. */

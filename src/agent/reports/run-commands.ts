@@ -39,15 +39,20 @@ export interface CommandRunnerOptions {
 export function createCommandRunner(options: CommandRunnerOptions): (body: string) => void {
   const { node, log } = options;
   let taken: CommandCursor = { node, incarnation: options.incarnation(), last: 0 };
-  let working: Promise<void> = Promise.resolve();
+  /** Resolves with the results that the server has not confirmed. It repeats their commands while it wants them. */
+  let untold: Promise<readonly CtlCommandResult[]> = Promise.resolve([]);
   return (body) => {
     if (!/^[0-9a-f]{64} /.test(body)) return;
     try {
       const incarnation = options.incarnation();
       if (incarnation !== taken.incarnation) taken = { node, incarnation, last: 0 };
-      const step = acceptCommands(taken, decodeCommands(body, options.keys().map(commandKey)));
+      const commands = decodeCommands(body, options.keys().map(commandKey));
+      const step = acceptCommands(taken, commands);
       ({ taken } = step);
-      if (step.fresh.length > 0) working = working.then(() => runCommands(step.fresh, incarnation, options));
+      untold = untold.then(async (earlier) => {
+        const wanted = earlier.filter((result) => commands.some(({ number }) => number === result.number));
+        return tell([...wanted, ...(await runCommands(step.fresh, options))], incarnation, options);
+      });
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
       log('warn', 'order.refused', { code: error.code, reason: error.message });
@@ -57,20 +62,36 @@ export function createCommandRunner(options: CommandRunnerOptions): (body: strin
 
 async function runCommands(
   commands: readonly CtlCommand[],
-  incarnation: number,
   options: CommandRunnerOptions,
-): Promise<void> {
-  const { node, log } = options;
+): Promise<readonly CtlCommandResult[]> {
   const results: CtlCommandResult[] = [];
   for (const command of commands) {
     const result = await mosctl(command, options);
-    log('info', 'order.done', { number: command.number, words: command.words.join(' '), status: result.status });
+    options.log('info', 'order.done', {
+      number: command.number,
+      words: command.words.join(' '),
+      status: result.status,
+    });
     results.push(result);
   }
+  return results;
+}
+
+/** Posts results, and returns them if that has failed. */
+async function tell(
+  results: readonly CtlCommandResult[],
+  incarnation: number,
+  options: CommandRunnerOptions,
+): Promise<readonly CtlCommandResult[]> {
+  if (results.length === 0) return [];
   const [key] = options.keys();
-  await post(options, encodeResults({ node, incarnation, results }, commandKey(key))).catch((error: unknown) =>
-    log('warn', 'order.untold', { reason: errorMessage(error) }),
-  );
+  try {
+    await post(options, encodeResults({ node: options.node, incarnation, results }, commandKey(key)));
+    return [];
+  } catch (error) {
+    options.log('warn', 'order.untold', { reason: errorMessage(error) });
+    return results;
+  }
 }
 
 function mosctl(

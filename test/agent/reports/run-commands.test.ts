@@ -22,6 +22,7 @@ let place: string;
 let server: Server;
 let orders: CtlQueue;
 let posts = 0;
+let postsToLose = 0;
 
 beforeAll(async () => {
   place = mkdtempSync(join(tmpdir(), 'farm-orders-'));
@@ -48,6 +49,7 @@ beforeAll(async () => {
     request.on('end', () => {
       expect(request.url).toBe(resultsPath);
       posts += 1;
+      if (postsToLose-- > 0) return void request.socket.destroy();
       orders.take(3, decodeResults(body, 3, incarnation, [key]));
       response.end('noted\n');
     });
@@ -96,6 +98,16 @@ describe('a command', () => {
     expect(readFileSync(join(place, 'admin/stay'), 'utf8')).toBe('1\n');
     expect(posts).toBe(1);
     expect(orders.body(3, incarnation, key)).toBeUndefined();
+  });
+
+  test('whose result was lost does not run again, and its result is sent when the server repeats it', async () => {
+    const log = vi.fn();
+    const take = taker(log);
+    postsToLose = 2;
+    const whois = orders.submit(3, ['whois']);
+    for (let report = 0; report < 3; report += 1) take(orders.body(3, incarnation, key)!);
+    expect(await whois).toMatchObject({ kind: 'done', status: 0, out: 'This is openMosix #3, n3 at 10.11.0.13\n' });
+    expect(log.mock.calls.map(([, event]) => event)).toEqual(['order.done', 'order.untold', 'order.untold']);
   });
 
   test('from another farm is refused and logged, and a response without commands is ignored', () => {
