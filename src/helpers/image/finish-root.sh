@@ -12,6 +12,15 @@ for driver in $(echo "$drivers" | sort --version-sort --reverse); do
 done
 inside depmod
 
+# fc-cache discards its cache of a directory that is newer than SOURCE_DATE_EPOCH, and each user would then build one
+# in the home. So directories get their final times now.
+if [ -x "$root/usr/bin/fc-cache" ]; then
+  inside find /usr -xdev -type d -newermt "@${SOURCE_DATE_EPOCH:?}" -exec touch -d "@$SOURCE_DATE_EPOCH" {} +
+  inside fc-cache --system-only
+  # Firefox and LibreOffice bring fonts of their own.
+  inside find /usr/lib -xdev -type d -name fonts -exec fc-cache --system-only {} +
+fi
+
 rm -f "$root/usr/sbin/uname" "$root/etc/apt/apt.conf.d/00farm-build" "$root/etc/dpkg/dpkg.cfg.d/00farm-build"
 # The backups may have ids that keep-ids.pl has replaced.
 for name in passwd group; do
