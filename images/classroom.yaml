@@ -137,13 +137,16 @@ files:
       [greeter]
       background=/usr/share/backgrounds/xfce/xfce-blue.jpg
 
-  # Graphics and browser caches in the home directory would cross the network twice. Sign-up prompts are disabled.
+  # A graphics cache in the home directory would cross the network twice.
   /etc/environment: { content: "MESA_SHADER_CACHE_DISABLE=true\n" }
-  /etc/firefox-esr/farm.js:
+
+  # Firefox runs only the AutoConfig script that is named last. It reads defaults/pref from z to a, so any other wins.
+  /etc/firefox-esr/farm.js: { source: classroom/firefox.js }
+  /usr/lib/firefox-esr/farm-telemetry.cfg: { source: classroom/firefox-telemetry.js }
+  /usr/lib/firefox-esr/defaults/pref/zz-farm.js:
     content: |
-      pref("browser.cache.disk.enable", false);
-      pref("browser.aboutwelcome.enabled", false);
-      pref("datareporting.policy.dataSubmissionEnabled", false);
+      pref("general.config.filename", "farm-telemetry.cfg");
+      pref("general.config.obscure_value", 0);
 
   # LibreOffice's .lock names a host, and stays when that PC loses power: on any other it then asks whether to start.
   # A real lock tells whether it still runs there. Firefox has one of its own.

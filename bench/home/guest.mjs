@@ -25,9 +25,13 @@ function addDisk(directory) {
   process.env['PATH'] = `${directory}:${process.env['PATH']}`;
 }
 
-/** The guest gets the contents of `directory`/files at /, and an empty disk as /dev/vdc. */
-export async function startGuest(directory, images, address) {
-  const image = join(images, 'debian-13', 'current');
+/**
+ * The guest gets the contents of `directory`/files at /, and an empty disk as /dev/vdc. With `imageName`, it runs on
+ * that image's root instead of the one of guest-root.mjs.
+ * @param {string} [imageName]
+ */
+export async function startGuest(directory, images, address, imageName) {
+  const image = join(images, imageName ?? 'debian-13', 'current');
   const files = join(directory, 'files');
   const archive = `${files}.tar`;
   mkdirSync(files, { recursive: true });
@@ -50,7 +54,7 @@ export async function startGuest(directory, images, address) {
   ip(`netns attach bench ${process.pid}`);
   return Guest.start({
     image,
-    root: guestRoot(),
+    root: imageName === undefined ? guestRoot() : join(image, 'root.squashfs'),
     files: archive,
     space: 'bench',
     tap,

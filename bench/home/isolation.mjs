@@ -16,7 +16,10 @@ export function spawnMortal(words, options) {
 }
 
 /** Calls `work` in the namespaces, with a scratch directory and, if it needs one, a cgroup. Never returns. */
-export async function isolated({ packages, needsCgroup = false, hasGuest = false, keep = false }, work) {
+export async function isolated(
+  { packages, needsCgroup = false, hasGuest = false, needsGuestRoot = hasGuest, keep = false },
+  work,
+) {
   const inherited = process.env['FARM_BENCH_INSIDE'];
   if (inherited !== undefined) {
     execFileSync('mount', ['-t', 'tmpfs', 'tmpfs', '/run']);
@@ -26,7 +29,7 @@ export async function isolated({ packages, needsCgroup = false, hasGuest = false
   if (process.getuid?.() !== 0) throw new Error('this benchmark needs root');
   ready([...packages, ...(hasGuest ? bootPackages : [])]);
   // The namespace has no route to a package mirror.
-  if (hasGuest) guestRoot();
+  if (needsGuestRoot) guestRoot();
   const cgroup = needsCgroup ? makeCgroup(`farm-home-bench-${process.pid}`) : undefined;
   // /tmp is often in memory, where a sync costs nothing.
   const directory = mkdtempSync(resolve(process.env['TMPDIR'] ?? '/var/tmp', 'farm-home-bench-'));

@@ -9,6 +9,7 @@
 //                  large      8 clients read and write 64 MiB each
 //                  memory     the server's PSS with 30 nodes; the last figure is taken after --rest seconds
 //                  syncs      which calls a server syncs; runs only if named
+// --recording NAME  the start that logins replay: firefox has Debian's defaults, and firefox-classroom the classroom's
 // --whole          replays whole recordings, which takes minutes, instead of 500 calls of Firefox and 1,000 of a boot
 // --lab            unpack, status and save with farm and the kernel's nfsd, which syncs every change too, in QEMU
 // --farm A,B       the bin/farm of each build to compare
@@ -37,6 +38,7 @@ const { values: options } = readOptions(import.meta.url, {
   images: { type: 'string' },
   rounds: { type: 'string', default: '1', check: between(1, 100) },
   seconds: { type: 'string', check: number },
+  recording: { type: 'string', default: 'firefox', check: oneOf('firefox', 'firefox-classroom') },
   rest: { type: 'string', default: '3', check: number },
   reads: { type: 'string', default: '100', check: between(0, 10_000) },
   writes: { type: 'string', default: '300', check: between(0, 100_000) },
@@ -122,7 +124,7 @@ await isolated(needs, async ({ directory, cgroup }) => {
     farms: chooseFarms(),
     withPeer,
     settings: options.settings,
-    sizes: chooseSizes(),
+    sizes: { ...chooseSizes(), recording: options.recording },
   };
   await compare(options.lab ? await labServers(common) : hostServers({ ...common, cgroup, limits }));
 });

@@ -1,4 +1,4 @@
-// A room starts Firefox for the first time: every user replays firefox.txt in an empty home, without its pauses.
+// A room starts Firefox for the first time: every user replays a recording in an empty home, without its pauses.
 import { readRecording } from '../recording.mjs';
 import { secondsOf } from '../timing.mjs';
 import { withUsers } from '../user.mjs';
@@ -22,7 +22,7 @@ async function replay(user, calls) {
 }
 
 function logInAll({ server, sizes }) {
-  const calls = readRecording(new URL('../firefox.txt', import.meta.url)).slice(0, sizes.loginCalls);
+  const calls = readRecording(new URL(`../${sizes.recording}.txt`, import.meta.url)).slice(0, sizes.loginCalls);
   return withUsers(server, sizes.nodes, async (users) => ({
     [`${sizes.nodes} users with ${calls.length} calls each, s`]: await secondsOf(() =>
       Promise.all(users.map((user) => replay(user, calls))),
