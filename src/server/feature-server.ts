@@ -65,6 +65,8 @@ export interface ServerContext extends Pick<GuardContext, 'options' | 'log'> {
 export type NodeCall = (request: HttpRequest, node: Node) => HttpResponse | Promise<HttpResponse>;
 
 export interface FeatureService {
+  /** Runs before any service starts, once this is the farm's only server. */
+  prepare?(): Promise<void>;
   /** Starts once the core's services run, and is closed before them. */
   start?(): Promise<Service | undefined>;
   /** Starts and stops with NFS, on the `addresses` at which nodes reach what only they may use. */

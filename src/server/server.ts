@@ -35,6 +35,7 @@ async function startServices(wiring: Wiring, options: FarmServerOptions, { core,
 
   const imagesChecked = imageWatch.start();
   await prepareLeases(leases, live.published);
+  for (const feature of features) await feature.prepare?.();
   await gate.prepare();
 
   if (only.includes('http')) core.push(await startLocalPage(page, context));

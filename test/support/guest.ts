@@ -25,6 +25,7 @@ export interface GuestOptions {
   readonly mac: string;
   readonly address: string;
   readonly memoryMiB?: number;
+  readonly bootSeconds?: number;
   /** Directory for the initramfs and `console.log`. */
   readonly scratch: string;
 }
@@ -97,7 +98,7 @@ export class Guest {
       { stdio: ['pipe', 'pipe', 'inherit'] },
     );
     const guest = new Guest(child, log);
-    await guest.until(/guest ready\r?\n/, bootSeconds);
+    await guest.until(/guest ready\r?\n/, options.bootSeconds ?? bootSeconds);
     return guest;
   }
 

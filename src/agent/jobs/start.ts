@@ -22,7 +22,7 @@ import { maxReportedJobs } from '../../cluster/messages/server/report.ts';
 import type { HpcJob } from '../hpc/info.ts';
 import type { MigrationSource } from '../hpc-source.ts';
 import type { Sampler } from '../machine/sample.ts';
-import { whyMountsAreHidden } from '../mfs/foreign-mounts.ts';
+import { whyAgentIsShutOut, whyMountsAreHidden } from '../mfs/foreign-mounts.ts';
 import { mfsMountPoint } from '../mfs/server.ts';
 import { parseMounts, whyRootIsHidden } from '../mfs/shown-mounts.ts';
 import type { NodeSeal } from '../sealed/node-seal.ts';
@@ -359,6 +359,7 @@ async function thisNode(
   { self: { id: self }, link, log, table, image, seal }: MigrationOptions,
   ended: AbortSignal,
 ): Promise<ThisNode> {
+  const shutOut = whyAgentIsShutOut();
   return {
     self,
     link,
@@ -370,7 +371,10 @@ async function thisNode(
     seal,
     whyJobsStay: seal
       ? sealedBlocker.message
-      : (whyRootIsHidden(parseMounts(readFileSync('/proc/self/mountinfo', 'latin1'))) ?? whyMountsAreHidden()),
+      : (whyRootIsHidden(parseMounts(readFileSync('/proc/self/mountinfo', 'latin1'))) ??
+        whyMountsAreHidden() ??
+        (shutOut && `${shutOut}; an ordinary job can move`)),
+    whyNoCheckpoints: shutOut,
     others: () =>
       [...table.members.values()].filter(({ id, state }) => id !== self && state === 'alive').map(({ id }) => id),
     after: (milliseconds, act) => void setTimeout(() => ended.aborted || act(), milliseconds).unref(),

@@ -31,19 +31,24 @@ export function runningNodesGuard({ force = false, dryRun = false }: { force?: b
       const disruption = disruptionOf(node);
       return disruption === undefined ? [] : [{ ...disruption, node }];
     });
-    if (affected.length === 0) return;
-    const { running, doubtful } = await sortByState(affected, await statusIfKnown(farm.directory));
-    const harmed = running.filter(({ losesFiles }) => losesFiles);
-    if (harmed.length > 0 && !force && !dryRun)
-      throw new FarmError(
-        'node.running',
-        sentences(harmed, 'is running').join('\n'),
-        'nothing was changed; switch it off first, or use --force and restart it',
-      );
-    for (const says of sentences(running, 'is running')) printWarning({ says, remedy: 'restart it, or switch it off' });
-    for (const says of sentences(doubtful, 'may be running'))
-      printWarning({ says, remedy: 'if it is on, restart it or switch it off' });
+    await refuseIfRunning(farm.directory, affected, force || dryRun);
   };
+}
+
+/** Throws `node.running` if a running node would lose files, and only warns with `force`. */
+export async function refuseIfRunning(directory: string, affected: readonly Affected[], force: boolean): Promise<void> {
+  if (affected.length === 0) return;
+  const { running, doubtful } = await sortByState(affected, await statusIfKnown(directory));
+  const harmed = running.filter(({ losesFiles }) => losesFiles);
+  if (harmed.length > 0 && !force)
+    throw new FarmError(
+      'node.running',
+      sentences(harmed, 'is running').join('\n'),
+      'nothing was changed; switch it off first, or use --force and restart it',
+    );
+  for (const says of sentences(running, 'is running')) printWarning({ says, remedy: 'restart it, or switch it off' });
+  for (const says of sentences(doubtful, 'may be running'))
+    printWarning({ says, remedy: 'if it is on, restart it or switch it off' });
 }
 
 /** A user who may edit farm.yaml may still be unable to ask the server. */

@@ -183,6 +183,8 @@ export interface Farm {
     readonly processes: number | undefined;
     /** True if the record of recent calls must survive a power cut, because another server continues from this disk. */
     readonly syncsCalls?: boolean;
+    /** The shared paths that the kernel's nfsd serves, and farm's own server therefore must not. */
+    readonly nfsdPaths?: readonly string[];
   };
   /** Upload quota per node; undefined disables uploads. */
   readonly upload: { readonly limitBytes: number; readonly replace: boolean } | undefined;
@@ -304,4 +306,8 @@ export function reservedAddressReason(
   if ((number & ~host) !== (ipv4Number(subnet.address) & ~host)) return undefined;
   if ((number & host) === 0) return 'is the address of the network itself';
   return (number & host) === host ? "is the network's broadcast address" : undefined;
+}
+
+export function nfsdPaths({ nfs }: Pick<Farm, 'nfs'>): readonly string[] {
+  return nfs.nfsdPaths ?? [];
 }

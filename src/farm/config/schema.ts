@@ -308,7 +308,7 @@ const coreSchema = z.strictObject({
   tftp: tftpSchema.default({ single_port: false }),
   nfs: nfsSchema.default({}),
   upload: uploadSchema.optional(),
-  reserve: z.union([z.literal(0), sizeSchema]).default(512 * 1024 ** 2),
+  reserve: z.union([z.literal(0), sizeSchema]).optional(),
   ssh_keys: z.array(sshKeySchema).default([]),
   ssh_between_nodes: z.boolean().optional(),
   vars: varsSchema.optional(),

@@ -1,5 +1,5 @@
 // Chooses a farm's trust policy, and defines the default: the open farm, which trusts its network and its nodes.
-import type { Farm, Profile } from './farm.ts';
+import { type Farm, nfsdPaths, type Profile } from './farm.ts';
 import { trustPolicies } from './features.ts';
 import type { NodeTrust } from './node-trust.ts';
 import { checkpointsShared, type SharedPath } from './shared.ts';
@@ -24,7 +24,10 @@ export function trustOf({ trust }: Pick<Farm, 'trust'>): NodeTrust {
   return policy;
 }
 
-/** Returns the shared paths that nodes of this profile may mount. */
-export function mountable({ shared }: Pick<Profile, 'shared'>, farm: Pick<Farm, 'trust'>): readonly SharedPath[] {
-  return [...shared, ...trustOf(farm).commonPaths];
+/** Returns the shared paths that nodes of this profile may mount from farm's own server. */
+export function mountable(
+  { shared }: Pick<Profile, 'shared'>,
+  farm: Pick<Farm, 'trust' | 'nfs'>,
+): readonly SharedPath[] {
+  return [...shared.filter(({ path }) => !nfsdPaths(farm).includes(path)), ...trustOf(farm).commonPaths];
 }

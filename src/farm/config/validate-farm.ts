@@ -36,6 +36,9 @@ import { varsLayers } from './vars.ts';
 /** By default, unknown machines are registered only during initial setup. */
 const registerDefaults = { limit: 32, windowSeconds: 1800 };
 
+/** The schema leaves `reserve` undefined, so that a feature can tell whether it was asked for. */
+const defaultReserveBytes = 512 * 1024 ** 2;
+
 /**
  * Validates the parsed `value` of the farm.yaml in `directory`. `plain` holds the nodes that bypassed the YAML parser
  * and are missing from `value`.
@@ -85,7 +88,7 @@ export function validateFarm(
     nfs: { processes: data.nfs.processes },
     upload: upload === undefined ? undefined : { limitBytes: upload.limit, replace: upload.replace },
     trust: openTrust.name,
-    reserve: data.reserve,
+    reserve: data.reserve ?? defaultReserveBytes,
     sshKeys: data.ssh_keys,
     sshBetweenNodes: data.ssh_between_nodes ?? true,
     users,

@@ -7,7 +7,7 @@ import type { Log } from '../../base/log.ts';
 import type { OverlaySource } from '../../overlay/render.ts';
 import type { OverlayFile } from '../../tree/graft.ts';
 import { configFile, overlayDirectory } from '../config/directory.ts';
-import type { Farm, Network } from '../config/farm.ts';
+import { type Farm, type Network, nfsdPaths } from '../config/farm.ts';
 import { featureSettings } from '../config/features.ts';
 import { indexFarm, type Registry } from '../config/registry.ts';
 import { accountFiles, accountsDirectory } from '../config/users/server-account-files.ts';
@@ -68,6 +68,8 @@ export class LiveFarm {
   /** When the farm was last read, in milliseconds since the epoch. */
   private readAt = 0;
   private readonly reloads = new CoalescingRunner(() => this.reload());
+  /** Whether nfsd serves it, for each shared path that was ever published. */
+  private readonly isByNfsd = new Map<string, boolean>();
   private isClosed = false;
 
   /** Throws `FarmError` if farm.yaml is invalid. Overlay errors go to `faults`. */
@@ -77,6 +79,7 @@ export class LiveFarm {
     this.key = readKey(options.directory);
     this.current = this.applyReading(readFarm(this.nextRequest()));
     this.trust = this.current.farm.trust;
+    this.keepServers(this.current.farm);
   }
 
   /** The last valid farm. */
@@ -131,6 +134,20 @@ export class LiveFarm {
     };
   }
 
+  /** Throws `config.switch` if a shared path would change its server. Its old one may still have files open. */
+  private keepServers(farm: Farm): void {
+    const paths = new Set(farm.profiles.flatMap(({ shared }) => shared.map(({ path }) => path)));
+    const servers = [...paths].map((path) => [path, nfsdPaths(farm).includes(path)] as const);
+    const [switched] = servers.find(([path, isByNfsd]) => this.isByNfsd.get(path) === !isByNfsd) ?? [];
+    if (switched !== undefined)
+      throw new FarmError(
+        'config.switch',
+        `${switched} changes its server only when farm serve starts`,
+        'switch the nodes off, and run: farm unit --install',
+      );
+    for (const [path, isByNfsd] of servers) this.isByNfsd.set(path, isByNfsd);
+  }
+
   /** Logs warnings and new errors, and returns the farm to publish. */
   private applyReading(reading: FarmReading): Published {
     const { farm, accountWarnings, warnings, files, map, faults, good, packed } = reading;
@@ -159,6 +176,7 @@ export class LiveFarm {
     try {
       const reading = await readAgain(this.nextRequest());
       if (this.isClosed) return;
+      if (this.options.keepsHistory === true) this.keepServers(reading.farm);
       this.current = this.applyReading(reading);
       this.isRejected = false;
     } catch (error) {

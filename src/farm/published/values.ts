@@ -3,7 +3,16 @@
 import { type Ipv4, ipv4FromNumber, type Mac } from '../../base/addresses.ts';
 import { hmac } from '../../base/secrets.ts';
 import type { RenderContext } from '../../overlay/scopes.ts';
-import { type Farm, type FarmOption, fqdn, type Network, type Node, type Profile, serverName } from '../config/farm.ts';
+import {
+  type Farm,
+  type FarmOption,
+  fqdn,
+  type Network,
+  type Node,
+  nfsdPaths,
+  type Profile,
+  serverName,
+} from '../config/farm.ts';
 import { featureSettings, mergeDistinct } from '../config/features.ts';
 import type { NodeTrust } from '../config/node-trust.ts';
 import { openmosixLines } from '../config/openmosix-setting.ts';
@@ -94,7 +103,9 @@ function nodesValues(farm: Farm, key: Buffer, hostKey: (node: string) => HostKey
       squash,
       anonuid,
       anongid,
+      nfsd: nfsdPaths(farm).includes(path),
     })),
+    byNfsd: of.shared.map(({ path }) => path).filter((path) => nfsdPaths(farm).includes(path)),
     homes: farm.users
       .filter(({ home, hasLeft }) => !hasLeft && !of.shared.some(({ path }) => isIn(home, path)))
       .filter(({ home }) => !of.mounts.some(({ name }) => isIn(home, name)))
@@ -107,7 +118,7 @@ function nodesValues(farm: Farm, key: Buffer, hostKey: (node: string) => HostKey
     memoized((by: Profile) => ntpServers([by.options, of.options, farm.options])),
   );
   return farm.nodes.map((node) => {
-    const { shared, homes, openmosix, mounts, disks, neededMounts, scratch } = profile(node.profile);
+    const { shared, byNfsd, homes, openmosix, mounts, disks, neededMounts, scratch } = profile(node.profile);
     const values = {
       name: node.name,
       fqdn: fqdn(farm, node),
@@ -125,6 +136,7 @@ function nodesValues(farm: Farm, key: Buffer, hostKey: (node: string) => HostKey
       disks,
       neededMounts,
       shared,
+      nfsdPaths: byNfsd,
       homes,
       openmosix,
       vars: vars(node.vars),

@@ -22,7 +22,7 @@ import { DiskSpace, type Quota } from '../../tree/private/quota.ts';
 import type { TagClient } from '../../tree/tags/tags.ts';
 import type { Space, Tree } from '../../tree/tree.ts';
 import { imagesDirectory, privateDirectory, stateDirectory } from '../config/directory.ts';
-import { type Node, tagClient } from '../config/farm.ts';
+import { type Node, nfsdPaths, tagClient } from '../config/farm.ts';
 import type { CallerChecks, Logins } from '../config/node-trust.ts';
 import { findShared, firstSharedOwner, type SharedPath } from '../config/shared.ts';
 import { mountable, trustOf } from '../config/trust.ts';
@@ -124,8 +124,10 @@ export class NodeViews implements NfsExports {
     if (node === undefined) return undefined;
     const [name = '', version = '', ...rest] = path.split('/').filter((part) => part !== '');
     const named = this.preloads.base(`${name}/${version}`) === undefined ? undefined : `${name}/${version}`;
-    const common =
-      named === undefined ? findShared(mountable(node.profile, this.live.published.farm), path) : undefined;
+    const { farm } = this.live.published;
+    const common = named === undefined ? findShared(mountable(node.profile, farm), path) : undefined;
+    // nfsd serves this path. The directory of that name in the node's root must not pass for it.
+    if (named === undefined && common === undefined && findShared(node.profile.shared, path)) return undefined;
     // Check access first: opening the view could switch a running node's version.
     if (!acceptsSourcePort(common?.shared.access ?? node.profile.rootAccess, port)) return undefined;
     if (common !== undefined) {
@@ -181,7 +183,9 @@ export class NodeViews implements NfsExports {
 
   readonly paths = (client: Ipv4): readonly string[] => {
     const node = this.live.published.byAddress.get(client);
-    return node === undefined ? [] : ['/', ...node.profile.shared.map(({ path }) => path)];
+    if (node === undefined) return [];
+    const paths = node.profile.shared.map(({ path }) => path);
+    return ['/', ...paths.filter((path) => !nfsdPaths(this.live.published.farm).includes(path))];
   };
 
   /**

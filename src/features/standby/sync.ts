@@ -1,4 +1,5 @@
 // The server's side of a standby: backs the farm up to it over SFTP, and has it restore that backup.
+
 import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +11,7 @@ import { makeOwnedDirectory } from '../../base/files/owner.ts';
 import { ProgramError, run } from '../../base/processes.ts';
 import { quoted } from '../../base/shell.ts';
 import { backupDirectory, standbySyncLock } from '../../farm/config/directory.ts';
-import type { Farm } from '../../farm/config/farm.ts';
+import { type Farm, nfsdPaths } from '../../farm/config/farm.ts';
 import { takeLock } from '../../farm/edit/config-lock.ts';
 import { serverAddresses } from '../../farm/host/server-addresses.ts';
 import type { OnProgress } from '../../image/progress.ts';
@@ -26,6 +27,7 @@ import {
   termFile,
   writePrivateFile,
 } from './records.ts';
+import { nfsdConflict } from './settings.ts';
 import { readPassword, repositoryPath, StandbyStore } from './store.ts';
 
 export interface SyncOptions {
@@ -56,6 +58,8 @@ export async function prepareStandby(options: SyncOptions, place: Place): Promis
       'a farm with `ha` cannot have a standby, because Pacemaker decides which machine serves',
       'to keep a third copy, use: farm backup',
     );
+  if (nfsdPaths(options.farm).length > 0)
+    throw new FarmError('standby.nfsd', nfsdConflict, 'remove `nfsd` from farm.yaml, or use: farm backup');
   refuseUnmounted(passwordFile(directory), directory);
   if (readPassword(passwordFile(directory)) === undefined)
     writePrivateFile(passwordFile(directory), randomBytes(32).toString('hex'));

@@ -1,10 +1,12 @@
 // Tests reading a folder that its owner changes between the listing and the copy, or fills with entries.
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { closeSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { maxEntries, SourceFolder } from '../../../src/features/school/handouts/source-folder.ts';
+import holdLease from '../../support/hold-lease.pl' with { type: 'text' };
 
 let home = '';
 let fd = -1;
@@ -34,6 +36,17 @@ it.each([
   expect(read()).toBe('mine');
   execFileSync('sh', ['-ec', line], { cwd: join(home, 'task') });
   expect(read).toThrow(reason);
+});
+
+it('a file with a lease, as nfsd takes it for a node, is read once that is given up', async () => {
+  const holder = spawn('perl', ['-e', holdLease, join(home, 'task/data/answer'), 'yields']);
+  await once(holder.stdout, 'data');
+  try {
+    expect(folder.read(['data', 'answer'], (file) => readFileSync(file, 'utf8'))).toBe('mine');
+  } finally {
+    holder.stdin.end();
+    await once(holder, 'close');
+  }
 });
 
 it("another user's file is read only if everybody may read it", () => {

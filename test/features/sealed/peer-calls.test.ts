@@ -185,7 +185,9 @@ describe('/etc/farm/key', () => {
 });
 
 it('a sealed farm exports no checkpoints', () => {
-  expect(['sealed', 'open'].map((trust) => mountable({ shared: [] }, { trust }).length)).toEqual([0, 1]);
+  expect(['sealed', 'open'].map((trust) => mountable({ shared: [] }, { trust, nfs: { processes: 1 } }).length)).toEqual(
+    [0, 1],
+  );
 });
 
 it.each([{ home_lost: 'restart' }, { discover: true }])('a sealed farm refuses openmosix: %o', (openmosix) => {

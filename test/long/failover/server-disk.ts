@@ -32,6 +32,11 @@ export function sealedRoot(): string {
   return serverRoot('sealed-debian', ['wireguard-tools', 'nftables', 'firewalld', 'ufw']);
 }
 
+/** Returns the root of a server with the kernel's NFS server and restic. */
+export function nfsdRoot(): string {
+  return serverRoot('nfsd-debian', ['nfs-kernel-server', 'restic']);
+}
+
 export interface ServerSystem {
   readonly root: string;
   readonly farmYaml: string;
@@ -39,10 +44,13 @@ export interface ServerSystem {
   readonly images: readonly string[];
   /** Units that would start at boot, and must not. */
   readonly masked?: readonly string[];
+  /** Writes further files below the directory that becomes `/`. */
+  readonly addFiles?: (top: string) => void;
 }
 
 /** Writes the files that the machines have in addition to their root, with a key by which root logs in everywhere. */
-export function writeAdditions(directory: string, { root, farmYaml, images, masked = [] }: ServerSystem): void {
+export function writeAdditions(directory: string, system: ServerSystem): void {
+  const { root, farmYaml, images, masked = [], addFiles } = system;
   const at = (path: string): string => {
     mkdirSync(dirname(join(directory, path)), { recursive: true });
     return join(directory, path);
@@ -79,6 +87,7 @@ export function writeAdditions(directory: string, { root, farmYaml, images, mask
   put('srv/lab/farm.yaml', farmYaml);
   writeFileSync(at('srv/lab/state/key'), `${'5a'.repeat(32)}\n`, { mode: 0o600 });
   for (const image of images) execFileSync('cp', ['-a', join(sharedImages, image), at(`srv/lab/images/${image}`)]);
+  addFiles?.(directory);
 }
 
 /** Makes an ext4 image of the root, the additions and the kernel's modules. */

@@ -16,7 +16,7 @@ export function ownDirectories(
   const mounts = parseMounts(mountinfo);
   const root = mounts.findLast(({ at }) => at === '/');
   const shared = mounts
-    .filter(({ type, device, source }) => type === 'nfs' && device !== root?.device && !source.startsWith('127.'))
+    .filter(({ type, device, source }) => /^nfs4?$/.test(type) && device !== root?.device && !source.startsWith('127.'))
     .filter(({ at }) => !at.startsWith('/mfs/'))
     .map(({ at, source }) => ({ path: at, source }));
   return [...(image === '' ? [] : [{ path: imageDirectory, source: image }]), ...shared]

@@ -27,6 +27,8 @@ export interface ThisNode {
   readonly seal?: NodeSeal | undefined;
   /** If set, why this home node's jobs cannot run elsewhere. */
   readonly whyJobsStay?: string | undefined;
+  /** If set, why a job could not be restored from a checkpoint that this node has made. */
+  readonly whyNoCheckpoints?: string | undefined;
   /** Returns undefined for a node not in the map. */
   readonly member: (node: number) => PeerState | undefined;
   /** Returns the live peers. */

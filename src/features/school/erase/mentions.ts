@@ -1,9 +1,9 @@
 // Finds and deletes the lines about leavers in the notes of teachers' collections, which name pupils and their files.
-import { constants, fstatSync, fsyncSync, ftruncateSync, readFileSync, writeFileSync } from 'node:fs';
+import { constants, fstatSync, fsyncSync, ftruncateSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { unlessError } from '../../../base/errors.ts';
 import type { Farm } from '../../../farm/config/farm.ts';
 import { closing, inSharedPath } from '../../../farm/users/directory-fds.ts';
-import { fdPath, reopen, withPathFd } from '../../../tree/disk/descriptors.ts';
+import { fdPath, withPathFd } from '../../../tree/disk/descriptors.ts';
 import { noteName } from '../handouts/collect.ts';
 import { collectedName } from '../handouts/lesson.ts';
 import { pathText } from '../handouts/report.ts';
@@ -26,7 +26,7 @@ export function findMentions(farm: Farm, leavers: readonly Leaver[]): Promise<re
 /** Writes in place, so that a note keeps its owner and needs no free space. */
 export async function deleteMentions(farm: Farm, leavers: readonly Leaver[]): Promise<void> {
   await visitMentions(farm, leavers, (handle, rest) => {
-    const fd = reopen(handle, constants.O_WRONLY);
+    const fd = openSync(fdPath(handle), constants.O_WRONLY); // waits for a lease, as nfsd holds them
     closing(fd, () => {
       writeFileSync(fd, rest, 'latin1');
       ftruncateSync(fd, rest.length);

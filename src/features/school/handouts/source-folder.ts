@@ -1,9 +1,9 @@
 // Lists and opens the files of a folder that its owner may change at any time. It follows no symlink, opens only
 // regular files, and reads nothing that the owner could not read.
-import { type BigIntStats, closeSync, constants, fstatSync, opendirSync } from 'node:fs';
+import { type BigIntStats, closeSync, constants, fstatSync, opendirSync, openSync } from 'node:fs';
 import { FarmError, systemCode } from '../../../base/errors.ts';
 import { closing, failureMessage } from '../../../farm/users/directory-fds.ts';
-import { fdPath, lstatAt, openDirectoryAt, reopen, withPathFd } from '../../../tree/disk/descriptors.ts';
+import { fdPath, lstatAt, openDirectoryAt, withPathFd } from '../../../tree/disk/descriptors.ts';
 import { minChargedBytes } from '../../../tree/disk/owner-usage.ts';
 import type { Components } from '../../../tree/disk/search.ts';
 
@@ -121,7 +121,8 @@ export class SourceFolder {
       withPathFd(parent, path.at(-1) ?? '', (handle, stat) => {
         const reason = stat.isDirectory() ? 'it has become a folder' : this.refusal(stat);
         if (reason !== undefined) throw new FarmError('handout.unreadable', reason);
-        const fd = reopen(handle, constants.O_RDONLY);
+        // Without O_NONBLOCK, so that it waits until nfsd has recalled a node's delegation of the file.
+        const fd = openSync(fdPath(handle), constants.O_RDONLY);
         return closing(fd, () => act(fd, stat));
       }),
     );

@@ -78,7 +78,7 @@ describe('the directories that two nodes have in common', () => {
       '26 20 0:26 / /two\\040words rw - nfs 10.11.0.1:/words rw',
       ...more,
     ].join('\n');
-  const data = (source: string): string => `27 20 0:27 / /data rw - nfs ${source} rw`;
+  const data = (source: string): string => `27 20 0:27 / /data rw - nfs4 ${source} rw`;
   const home = { id: 1, directories: ownDirectories('/debian/7', mounts(data('10.11.0.1:/data'))) };
 
   test.each([

@@ -13,8 +13,8 @@ import type { ThisNode } from '../../node/this-node.ts';
 import { runPeriodically } from '../../node/this-node.ts';
 import type { Home } from '../home/home.ts';
 import type { HomeJob } from '../home/home-table.ts';
+import { checkpointRefusal } from '../job/checkpoint-refusal.ts';
 import type { Hosting } from '../job/hosting.ts';
-import { sealedJobError } from '../job/sealed.ts';
 import { createCheckpointer } from './checkpointer.ts';
 import { restoreAsService } from './mosrun-service.ts';
 import { lazyCheckpointMount } from './mount.ts';
@@ -45,7 +45,8 @@ export function startCheckpoints(
   const { self, link, log } = node;
   const { table } = home;
   const isOwn = (id: JobId): boolean => table.jobs.has(id) || isOrdinary(id);
-  const mounted = node.seal === undefined ? lazyCheckpointMount(server) : () => Promise.reject(sealedJobError());
+  const refusal = checkpointRefusal(node);
+  const mounted = refusal === undefined ? lazyCheckpointMount(server) : () => Promise.reject(refusal);
   let isStoreUsed = false;
   const store = openCheckpointStore(() => {
     isStoreUsed = true;

@@ -10,8 +10,8 @@ import { forceHint, namedNodes } from '../../mosrun/named-nodes.ts';
 import type { MapNodes, MosrunCommand } from '../../mosrun/options.ts';
 import { parseMosrun } from '../../mosrun/options.ts';
 import type { ThisNode } from '../../node/this-node.ts';
+import { checkpointRefusal } from '../job/checkpoint-refusal.ts';
 import type { Hosting } from '../job/hosting.ts';
-import { sealedJobError } from '../job/sealed.ts';
 import type { Caller } from './caller.ts';
 import type { HomeTable } from './home-table.ts';
 import type { HomeFacts } from './specification.ts';
@@ -44,7 +44,7 @@ export interface StartJobOptions {
 
 /** Tries each candidate node unless the agent is stopping. Throws the last node's `FarmError`. */
 export async function startDeputyJob(
-  { self, link, seal, whyJobsStay }: ThisNode,
+  { self, link, seal, whyJobsStay, whyNoCheckpoints }: ThisNode,
   deputy: NewDeputy,
   options: StartJobOptions,
   isStopping: () => boolean,
@@ -53,7 +53,7 @@ export async function startDeputyJob(
   const { caller } = deputy;
   if (caller.error !== undefined) throw caller.error;
   const run = parseMosrun(caller.name, caller.args, options.nodes);
-  refuseSealedCheckpoints(seal, run);
+  refuseCheckpoints(checkpointRefusal({ seal, whyNoCheckpoints }), run);
   refuseWide(run);
   if (run.restore !== undefined)
     return await options.restore(run.restore, deputy, (spec, jobOptions) =>
@@ -81,8 +81,8 @@ export async function startDeputyJob(
   }
 }
 
-function refuseSealedCheckpoints(seal: ThisNode['seal'], { restore, options }: MosrunCommand): void {
-  if (seal !== undefined && (restore !== undefined || options.checkpoint !== undefined)) throw sealedJobError();
+function refuseCheckpoints(refusal: FarmError | undefined, { restore, options }: MosrunCommand): void {
+  if (refusal !== undefined && (restore !== undefined || options.checkpoint !== undefined)) throw refusal;
 }
 
 function refuseWide({ workerBytes }: MosrunCommand): void {

@@ -1,0 +1,83 @@
+// The `farm doctor` checks for the paths of `nfsd`.
+import { existsSync, lstatSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { FarmError, unlessError } from '../../base/errors.ts';
+import { sharedDirectory, stateDirectory } from '../../farm/config/directory.ts';
+import { type Farm, nfsdPaths } from '../../farm/config/farm.ts';
+import type { Finding } from '../../farm/explain/finding.ts';
+import { currentRoot } from '../../farm/published/file-owners.ts';
+import type { DoctorContext } from '../../feature.ts';
+import { examineMachine, isNfsdRunning, machineObstacle, pathObstacle } from './obstacles.ts';
+import { claimedPaths, nfsdPort, readPlan, runDirectory, switchedPaths } from './plan.ts';
+import { isInstalledFor } from './units.ts';
+
+const check = 'nfsd';
+
+export function doctor({ farm, facts: { serving, isRoot } }: DoctorContext): readonly Finding[] {
+  const paths = nfsdPaths(farm);
+  const pending = serving ? pendingSwitch(farm) : [];
+  if (paths.length === 0) return pending;
+  const obstacle = machineObstacle(examineMachine());
+  if (obstacle !== undefined) return [findingOf(obstacle, isRoot ? 'bad' : 'warn'), ...pending];
+  if (pending.length > 0) return pending;
+  if (!isInstalledFor(farm.directory))
+    return [{ check, state: 'bad', says: 'farm-nfsd.service is not installed', remedy: 'farm unit --install' }];
+  return paths.flatMap((path) => [
+    stateOf(farm, path, serving),
+    ...spaceWarnings(farm, path),
+    ...imageWarnings(farm, path),
+  ]);
+}
+
+function findingOf({ message, hint }: FarmError, state: Finding['state']): Finding {
+  return { check, state, says: message, remedy: hint };
+}
+
+function pendingSwitch(farm: Farm): readonly Finding[] {
+  try {
+    const plan = unlessError(['EACCES'], () => readPlan(farm.directory));
+    const paths = plan === undefined ? [] : switchedPaths(plan, nfsdPaths(farm));
+    if (paths.length === 0) return [];
+    const says = `${paths.join(', ')} changes its server only when farm serve starts; until then, no edit of farm.yaml applies`;
+    return [{ check, state: 'warn', says, remedy: 'switch the nodes off, and run: farm unit --install' }];
+  } catch (error) {
+    if (!(error instanceof FarmError)) throw error;
+    return [findingOf(error, 'bad')];
+  }
+}
+
+function nodesWith({ nodes }: Farm, path: string): Farm['nodes'] {
+  return nodes.filter(({ profile }) => profile.shared.some((each) => each.path === path));
+}
+
+function stateOf(farm: Farm, path: string, serving: boolean): Finding {
+  const obstacle = pathObstacle(farm.directory, path);
+  if (obstacle !== undefined) return findingOf(obstacle, 'bad');
+  if (!serving || nodesWith(farm, path).length === 0)
+    return { check, state: 'ok', says: `nfsd will serve ${path}, once farm serve runs and a node has that path` };
+  if (isNfsdRunning() && claimedPaths(runDirectory, farm.directory).includes(path))
+    return { check, state: 'ok', says: `nfsd serves ${path} on port ${nfsdPort}` };
+  const remedy = 'journalctl -u farm -u farm-nfsd says why; then: systemctl start farm-nfsd';
+  return { check, state: 'bad', says: `nfsd does not serve ${path}`, remedy };
+}
+
+/** The default `reserve` is no reason to refuse `nfsd`, but does not hold there either. */
+function spaceWarnings({ directory, reserve, profiles }: Farm, path: string): readonly Finding[] {
+  const place = sharedDirectory(directory, path);
+  const isWritten = profiles.some(({ shared }) => shared.some((each) => each.path === path && !each.access.readOnly));
+  if (reserve === 0 || !isWritten || !existsSync(place)) return [];
+  if (statSync(place).dev !== statSync(stateDirectory(directory)).dev) return [];
+  const says = `nfsd keeps no \`reserve\`, so users of ${path} can fill the disk that has the nodes' roots`;
+  return [{ check, state: 'warn', says, remedy: `mount a file system of its own on ${place}, or set \`reserve: 0\`` }];
+}
+
+function imageWarnings(farm: Farm, path: string): readonly Finding[] {
+  const images = new Set(nodesWith(farm, path).map(({ profile }) => profile.image));
+  return [...images].flatMap((image) => {
+    const root = currentRoot(farm.directory, image);
+    const has = (file: string): boolean => lstatSync(join(root, file), { throwIfNoEntry: false }) !== undefined;
+    if (!existsSync(root) || has('usr/sbin/mount.nfs') || has('sbin/mount.nfs')) return [];
+    const says = `image ${image} has no mount.nfs, and may be unable to mount ${path} by NFSv4`;
+    return [{ check, state: 'warn' as const, says, remedy: 'use an image with nfs-common, such as debian-13' }];
+  });
+}

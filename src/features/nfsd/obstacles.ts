@@ -1,0 +1,76 @@
+// Finds why nfsd cannot serve a path, or cannot run for farm on this machine.
+import { spawnSync } from 'node:child_process';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { FarmError, unlessGone } from '../../base/errors.ts';
+import { fstabPoints, mountPoints, truePath } from '../../base/files/mounts.ts';
+import { isBelow } from '../../base/files/paths.ts';
+import { sharedDirectory } from '../../farm/config/directory.ts';
+import { diskHolding, missingDisks } from '../../farm/disks/missing.ts';
+import { runDirectory } from './plan.ts';
+
+export interface Machine {
+  readonly isRoot: boolean;
+  readonly isContainer: boolean;
+  readonly hasPackage: boolean;
+  /** True if Debian's nfs-server.service is masked. */
+  readonly isServiceMasked: boolean;
+  /** True if nfsd runs, and farm has not started it. */
+  readonly hasForeignNfsd: boolean;
+}
+
+/** Exists from just before farm starts nfsd. Without it, farm-nfsd.service stops nothing. */
+export const startedMark: string = join(runDirectory, 'started');
+
+export function isNfsdRunning(): boolean {
+  return Number(unlessGone(() => readFileSync('/proc/fs/nfsd/threads', 'latin1')) ?? 0) > 0;
+}
+
+export function examineMachine(): Machine {
+  const state = spawnSync('systemctl', ['is-enabled', 'nfs-server.service'], { encoding: 'utf8' });
+  const isRoot = process.geteuid?.() === 0;
+  return {
+    isRoot,
+    isContainer: spawnSync('systemd-detect-virt', ['--container', '--quiet']).status === 0,
+    hasPackage: existsSync('/usr/sbin/rpc.nfsd'),
+    isServiceMasked: state.error === undefined && state.stdout.trim() === 'masked',
+    hasForeignNfsd: isRoot && !existsSync(startedMark) && isNfsdRunning(),
+  };
+}
+
+/** `mask --now` would leave nfsd's threads running, since a masked unit has no command that stops them. */
+const ownServerHint =
+  'if it serves your own exports, remove `nfsd` from farm.yaml, and use `mounts` (docs/nodes/storage.md); ' +
+  'otherwise run: systemctl stop nfs-server; systemctl mask nfs-server';
+
+export function machineObstacle(machine: Machine): FarmError | undefined {
+  const error = (message: string, hint: string) => new FarmError('nfsd.unavailable', message, hint);
+  if (!machine.isRoot) return error('only root can run or check nfsd', 'run it again as root, or with sudo');
+  if (machine.isContainer)
+    return error('this server is a container, and nfsd belongs to its host', 'remove `nfsd` from farm.yaml');
+  if (machine.hasForeignNfsd) return error('a machine has one nfsd, and this one is in use', ownServerHint);
+  if (!machine.hasPackage)
+    return error(
+      '`nfsd` needs the package nfs-kernel-server',
+      'systemctl mask nfs-server; apt-get install nfs-kernel-server',
+    );
+  return machine.isServiceMasked
+    ? undefined
+    : error('a machine has one nfsd, and nfs-server.service can start or stop it', ownServerHint);
+}
+
+/** In both cases, nodes would write into a bare mount point, where the disk later hides their files. */
+export function pathObstacle(farm: string, path: string): FarmError | undefined {
+  const directory = sharedDirectory(farm, path);
+  const missing = diskHolding(missingDisks(farm, [sharedDirectory('', path)]), directory);
+  if (missing !== undefined) return missing.error;
+  const top = truePath(directory);
+  const inner = [...mountPoints(), ...fstabPoints()].find((point) => isBelow(point, top));
+  return inner === undefined
+    ? undefined
+    : new FarmError(
+        'nfsd.nested',
+        `${inner} is a mount point inside ${path}, and nfsd would show the directory beneath it`,
+        `mount that disk elsewhere, or remove ${path} from \`nfsd\``,
+      );
+}

@@ -1,0 +1,91 @@
+// The two files through which `farm serve` and `farm nfsd` agree on what the kernel exports.
+import { existsSync, readFileSync, realpathSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { FarmError, unlessGone, WireError } from '../../base/errors.ts';
+import { flag, integer, readJson, text } from '../../base/fields.ts';
+import { replaceFile } from '../../base/files/replace-file.ts';
+import { anyList, anyText } from '../../base/json/unlimited.ts';
+import { enumOf, inner, objectSchema, refined, textMatching } from '../../base/schema.ts';
+import { stateDirectory } from '../../farm/config/directory.ts';
+import { sharedPathProblem } from '../../farm/config/shared.ts';
+
+/** Must match templates/root/etc/fstab. */
+export const nfsdPort = 2050;
+
+const address = textMatching(/^\d{1,3}(\.\d{1,3}){3}$/);
+const access = inner({
+  readOnly: flag,
+  squash: enumOf(['none', 'root', 'all']),
+  anonuid: integer,
+  anongid: integer,
+  privileged: flag,
+});
+
+const planSchema = objectSchema({
+  /** The server's addresses. */
+  addresses: anyList(address),
+  /** The paths that farm's own server leaves to nfsd. One without clients is not exported. */
+  paths: anyList(
+    inner({
+      path: refined(anyText, (path) => sharedPathProblem(path) === undefined, 'is no shared path'),
+      clients: anyList(inner({ address, access })),
+    }),
+  ),
+});
+/** What nfsd may export. Only the server writes it. */
+export type Plan = ReturnType<typeof planSchema>;
+
+export const emptyPlan: Plan = { addresses: [], paths: [] };
+
+export function planFile(farm: string): string {
+  return join(stateDirectory(farm), 'nfsd.json');
+}
+
+/** Throws `nfsd.damaged`. */
+export function readPlan(farm: string): Plan {
+  const json = unlessGone(() => readFileSync(planFile(farm), 'utf8'));
+  try {
+    return json === undefined ? emptyPlan : readJson(json, planSchema);
+  } catch (error) {
+    if (!(error instanceof WireError)) throw error;
+    throw new FarmError(
+      'nfsd.damaged',
+      `${planFile(farm)} is damaged`,
+      'restart farm serve, which writes it anew',
+      error,
+    );
+  }
+}
+
+/** A plan without paths has no file, so that the unit does not start. */
+export function writePlan(farm: string, plan: Plan): void {
+  if (plan.paths.length > 0) replaceFile(planFile(farm), `${JSON.stringify(plan)}\n`, 0o600);
+  else if (existsSync(planFile(farm))) rmSync(planFile(farm));
+}
+
+export function pathsOf({ paths }: Plan): readonly string[] {
+  return paths.map(({ path }) => path);
+}
+
+/** Returns the paths that change their server if the plan's are replaced by `paths`. */
+export function switchedPaths(plan: Plan, paths: readonly string[]): readonly string[] {
+  const before = pathsOf(plan);
+  return [...before, ...paths].filter((path) => before.includes(path) !== paths.includes(path));
+}
+
+/** systemd creates it before `farm nfsd` starts, and removes it after nfsd has stopped. */
+export const runDirectory = '/run/farm-nfsd';
+
+const claimSchema = objectSchema({ farm: anyText, paths: anyList(text) });
+
+/** Announces the paths that nfsd may be serving. */
+export function writeClaim(run: string, farm: string, paths: readonly string[]): void {
+  replaceFile(join(run, 'claim.json'), JSON.stringify({ farm: realpathSync(farm), paths }), 0o644);
+}
+
+/** Returns the paths of this farm that nfsd may be serving. */
+export function claimedPaths(run: string, farm: string): readonly string[] {
+  const json = unlessGone(() => readFileSync(join(run, 'claim.json'), 'utf8'));
+  const claim = json === undefined ? undefined : readJson(json, claimSchema);
+  return claim?.farm === realpathSync(farm) ? claim.paths : [];
+}

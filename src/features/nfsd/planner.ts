@@ -1,0 +1,139 @@
+// The server's side: takes paths from nfsd before farm's own NFS starts, and keeps the plan as farm.yaml says.
+import { existsSync } from 'node:fs';
+import { setTimeout as delay } from 'node:timers/promises';
+import { errorMessage, FarmError, hasCode } from '../../base/errors.ts';
+import type { Log } from '../../base/log.ts';
+import type { Service } from '../../base/service.ts';
+import { sharedDirectory } from '../../farm/config/directory.ts';
+import { type Farm, nfsdPaths } from '../../farm/config/farm.ts';
+import { trustOf } from '../../farm/config/trust.ts';
+import { Images } from '../../farm/images/images.ts';
+import { CoalescingRunner } from '../../farm/published/coalescing-runner.ts';
+import type { FollowedFarm } from '../../farm/published/live.ts';
+import { runInWorker } from '../../farm/run-in-worker.ts';
+import { pathObstacle } from './obstacles.ts';
+import { claimedPaths, emptyPlan, type Plan, readPlan, switchedPaths, writePlan } from './plan.ts';
+
+const releaseTimeoutMs = 60_000;
+const releasePollMs = 100;
+const retryIntervalMs = 5000;
+
+/**
+ * Resolves once nfsd serves no path but those that `farm` gives it, with the paths that have changed their server.
+ * Throws `nfsd.busy`.
+ */
+export async function takePathsBack(
+  farm: Farm,
+  run: string,
+  log: Log,
+  timeoutMs = releaseTimeoutMs,
+): Promise<readonly string[]> {
+  const { directory } = farm;
+  const kept = nfsdPaths(farm);
+  const before = earlierPlan(directory, log);
+  writePlan(directory, { ...before, paths: before.paths.filter(({ path }) => kept.includes(path)) });
+  const deadline = performance.now() + timeoutMs;
+  for (;;) {
+    const held = claimedPaths(run, directory).filter((path) => !kept.includes(path));
+    if (held.length === 0) return switchedPaths(before, kept);
+    if (performance.now() > deadline)
+      throw new FarmError('nfsd.busy', `nfsd still serves ${held.join(', ')}`, 'systemctl stop farm-nfsd');
+    await delay(releasePollMs);
+  }
+}
+
+/** The server is about to replace a damaged plan, and must not stay down because of it. */
+function earlierPlan(directory: string, log: Log): Plan {
+  try {
+    return readPlan(directory);
+  } catch (error) {
+    if (!hasCode(error, ['nfsd.damaged'])) throw error;
+    log('error', 'nfsd.failed', { error: errorMessage(error), hint: 'it is written anew' });
+    return emptyPlan;
+  }
+}
+
+export class Planner implements Service {
+  readonly name = 'nfsd';
+  readonly sockets = [];
+  private readonly live: FollowedFarm;
+  private readonly log: Log;
+  private readonly updates = new CoalescingRunner(() => this.update());
+  /** The errors of the last update, which are logged only once. */
+  private errors: readonly string[] = [];
+  /** Paths that have passed the checks. nfsd stays on their disks, whatever happens to the mount points. */
+  private readonly ready = new Set<string>();
+  private timer: NodeJS.Timeout | undefined;
+  private isClosed = false;
+
+  constructor(live: FollowedFarm, log: Log) {
+    this.live = live;
+    this.log = log;
+  }
+
+  /** Call this only when no NFS process of an earlier server is left. */
+  start(): Promise<void> {
+    this.live.onPublish(() => this.updates.schedule());
+    this.updates.schedule();
+    return this.updates.done;
+  }
+
+  close(): Promise<void> {
+    this.isClosed = true;
+    clearTimeout(this.timer);
+    return this.updates.done;
+  }
+
+  private async update(): Promise<void> {
+    clearTimeout(this.timer);
+    if (this.isClosed) return;
+    const { farm } = this.live.published;
+    const errors: string[] = [];
+    const report = (cause: unknown): void => {
+      const error = errorMessage(cause);
+      const hint = cause instanceof FarmError ? cause.hint : undefined;
+      if (!this.errors.includes(error)) this.log('error', 'nfsd.failed', { error, hint });
+      errors.push(error);
+    };
+    const paths: Plan['paths'][number][] = [];
+    for (const path of this.ready) if (!nfsdPaths(farm).includes(path)) this.ready.delete(path);
+    for (const path of nfsdPaths(farm)) {
+      if (!this.ready.has(path)) await this.prepare(farm, path).catch(report);
+      // A running server may still be sealed, although farm.yaml is not.
+      const isServed = this.ready.has(path) && trustOf(farm).trustsAddresses;
+      paths.push({ path, clients: isServed ? clientsOf(farm, path) : [] });
+    }
+    const direct = farm.networks.filter(({ link }) => link.kind === 'direct');
+    try {
+      writePlan(farm.directory, { addresses: [...new Set(direct.map(({ server }) => server))], paths });
+    } catch (error) {
+      report(error);
+    }
+    this.errors = errors;
+    if (errors.length > 0) this.timer = setTimeout(() => this.updates.schedule(), retryIntervalMs).unref();
+  }
+
+  private async prepare({ directory, nodes }: Farm, path: string): Promise<void> {
+    const obstacle = pathObstacle(directory, path);
+    if (obstacle !== undefined) throw obstacle;
+    const place = sharedDirectory(directory, path);
+    if (!existsSync(place)) {
+      const name = nodes.find(({ profile }) => profile.shared.some((each) => each.path === path))?.profile.image;
+      if (name === undefined) return;
+      const image = new Images(directory, []).current(name);
+      if (image === undefined)
+        throw new FarmError('nfsd.waiting', `${path} will be made from image ${name}`, `farm image build ${name}`);
+      const { overlay } = this.live.published;
+      const leftOut = await runInWorker('seedSharedPath', { directory, overlay, path, image });
+      if (leftOut !== undefined)
+        this.log('info', 'shared.made', { path, directory: place, image, ...(leftOut.length > 0 && { leftOut }) });
+    }
+    this.ready.add(path);
+  }
+}
+
+function clientsOf({ nodes }: Farm, path: string): Plan['paths'][number]['clients'] {
+  return nodes.flatMap(({ address, profile }) =>
+    profile.shared.flatMap((each) => (each.path === path ? [{ address, access: each.access }] : [])),
+  );
+}
