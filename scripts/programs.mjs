@@ -44,7 +44,7 @@ try {
   }
   for (const { place } of programs.filter(({ language }) => language === 'perl'))
     run('perl', [`-I${join(top, 'src/helpers')}`, '-Mstrict', '-wc', place]);
-  const sources = [...filesBelow('src'), ...filesBelow('test')].filter((place) => /\.[ch]$/.test(place));
+  const sources = ['bench', 'src', 'test'].flatMap(filesBelow).filter((place) => /\.[ch]$/.test(place));
   run('clang-format', ['--dry-run', '--Werror', ...sources.map((place) => join(top, place))]);
 } finally {
   rmSync(work, { recursive: true });

@@ -140,10 +140,12 @@ export const stormPackages = [
   'zstd',
 ];
 
-/** The peer of bench:home, and the tools for its disk and for tracing syncs. */
+/** The peers of bench:home, and the tools for its disk and for tracing syncs. */
 export const homePackages = [
   'e2fsprogs',
+  'gcc',
   'iproute2',
+  'libc6-dev',
   'nfs-ganesha',
   'nfs-ganesha-vfs',
   'rpcbind',

@@ -1,8 +1,9 @@
-// Runs farm and nfs-ganesha on this machine. Each load gets a new disk and a new server, so nothing is cached.
+// Runs farm, the floor and nfs-ganesha on this machine. Each load gets a new disk and a new server, so nothing is cached.
 import { execFileSync } from 'node:child_process';
 import { copyFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
-import { networkCommands, serveFarm, startGanesha, writeFarm } from '../nfs/servers.mjs';
+import { fileURLToPath } from 'node:url';
+import { networkCommands, serveFarm, startFloor, startGanesha, writeFarm } from '../nfs/servers.mjs';
 import { Disk } from './disk.mjs';
 import { mortal, spawnMortal } from './isolation.mjs';
 import { inCgroup } from './throttle.mjs';
@@ -11,7 +12,7 @@ import { roomSize } from './user.mjs';
 export const sharedHome = 'profiles: { default: { image: debian-13, shared: [/home] } }';
 
 /** Returns the servers to compare, each with its name and a function that measures a load. */
-export function hostServers({ directory, cgroup, images, farms, withPeer, settings, limits, sizes }) {
+export function hostServers({ directory, cgroup, images, farms, peers, settings, limits, sizes }) {
   for (const [program, ...args] of networkCommands) execFileSync(String(program), args);
   // rpcbind changes its user, which cancels the signal at its parent's death. The end of a PID namespace does kill it.
   spawnMortal(['unshare', '--pid', '--kill-child', 'sh', '-c', /* sh */ 'rpcbind -f & wait'], { stdio: 'ignore' });
@@ -34,7 +35,7 @@ export function hostServers({ directory, cgroup, images, farms, withPeer, settin
 
   function measureFarm(command, load) {
     const farm = writeFarm(directory, images, roomSize, `${sharedHome}\n${settings}`);
-    return measure(load, join(farm, 'shared', 'home'), async () => ({
+    return measure(load, join(farm, load.writesRoots ? 'state/private' : 'shared/home'), async () => ({
       ...(await serveFarm(farm, { command, node, wrapper, only: 'dhcp,tftp,http,nfs' })),
       homes: '/home',
     }));
@@ -51,8 +52,17 @@ export function hostServers({ directory, cgroup, images, farms, withPeer, settin
     });
   }
 
+  function measureFloor(load) {
+    const homes = join(directory, 'home');
+    const program = join(directory, 'floor');
+    const source = fileURLToPath(new URL('floor.c', import.meta.url));
+    execFileSync('gcc', ['-O2', '-Wall', '-Wextra', '-Werror', '-pthread', source, '-o', program]);
+    return measure(load, homes, async () => ({ ...(await startFloor(program, homes, wrapper)), homes }));
+  }
+
   return [
     ...farms.map(({ name, command }) => ({ name, measure: (load) => measureFarm(command, load) })),
-    ...(withPeer ? [{ name: 'nfs-ganesha', measure: measureGanesha }] : []),
+    ...(peers.includes('floor') ? [{ name: 'floor', measure: measureFloor }] : []),
+    ...(peers.includes('ganesha') ? [{ name: 'nfs-ganesha', measure: measureGanesha }] : []),
   ];
 }

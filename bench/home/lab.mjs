@@ -57,7 +57,7 @@ const peer = {
 };
 
 /** Returns the servers to compare, as hostServers does. Only one runs at a time, on a new file system. */
-export async function labServers({ directory, images, farms, withPeer, settings, sizes }) {
+export async function labServers({ directory, images, farms, peers, settings, sizes }) {
   await writeFiles(join(directory, 'files'), farms, settings);
   addTap(nodes.map(clientAddress));
   const guest = await startGuest(directory, images, address);
@@ -65,7 +65,10 @@ export async function labServers({ directory, images, farms, withPeer, settings,
     for (const line of lines) await guest.run(line, commandSecondsMax);
   };
   await run('modprobe ext4', ': >/etc/resolv.conf; mkdir -p /run/rpcbind && rpcbind');
-  const sides = [...farms.map(({ name }, index) => farmIn(name, `/build${index}`)), ...(withPeer ? [peer] : [])];
+  const sides = [
+    ...farms.map(({ name }, index) => farmIn(name, `/build${index}`)),
+    ...(peers.includes('nfsd') ? [peer] : []),
+  ];
   return sides.map(({ server, start, stop }) => ({
     name: server.name,
     async measure(load) {

@@ -4,6 +4,7 @@ const format = (value) => value.toLocaleString('en', { maximumFractionDigits: va
 
 /** Formats the median, and the range if there are several values. */
 function summary(values) {
+  if (values.length === 0) return '';
   const sorted = values.toSorted((a, b) => a - b);
   const median = format((sorted[(sorted.length - 1) >> 1] + sorted[sorted.length >> 1]) / 2);
   return sorted.length === 1 ? median : `${median} (${format(sorted[0])} to ${format(sorted.at(-1))})`;

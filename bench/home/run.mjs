@@ -1,11 +1,12 @@
-// npm run bench:home: how quickly users' files answer, with farm and with nfs-ganesha. /home is an ext4 on a loop
-// device in TMPDIR or /var/tmp. Prints the median and range of the rounds. Needs root and a built image.
+// npm run bench:home: how quickly users' files answer, with farm, nfs-ganesha and the floor (floor.c). /home is an
+// ext4 on a loop device in TMPDIR or /var/tmp. Prints the median and range of the rounds. Needs root and a built image.
 //
 // --loads A,B      root       a node's root: alone, while /home is read cold from the slow disk, and while it is frozen
 //                  cached     LOOKUP and READ of one user's cached files, while another node reads cold ones
 //                  fairness   a node with 1 cold read in flight beside a node with 32, on the slow disk
 //                  logins, slow-logins    30 first starts of Firefox, on the fast disk and on the slow one
 //                  unpack, status, save   tar, git status and an editor, with 1 and 8 clients
+//                  root-unpack   tar in nodes' roots; the peers have no private trees, and unpack in /home
 //                  large      8 clients read and write 64 MiB each
 //                  memory     the server's PSS with 30 nodes; the last figure is taken after --rest seconds
 //                  syncs      which calls a server syncs; runs only if named
@@ -32,7 +33,11 @@ import { roomSize } from './user.mjs';
 
 const { values: options } = readOptions(import.meta.url, {
   loads: { type: 'string', check: listOf(oneOf(...Object.keys(loads))) },
-  only: { type: 'string', default: 'farm,ganesha,nfsd', check: listOf(oneOf('farm', 'ganesha', 'nfsd')) },
+  only: {
+    type: 'string',
+    default: 'farm,floor,ganesha,nfsd',
+    check: listOf(oneOf('farm', 'floor', 'ganesha', 'nfsd')),
+  },
   farm: { type: 'string' },
   settings: { type: 'string', default: '' },
   images: { type: 'string' },
@@ -72,7 +77,7 @@ function chooseSizes() {
     nodes: roomSize,
     loginCalls: options.whole ? Infinity : 500,
     bootCalls: options.whole ? Infinity : 1000,
-    directories: options.lab ? 8 : 32,
+    directories: options.lab ? 8 : 16 * Math.ceil(seconds),
     coldFiles: 100 + Math.ceil(3 * seconds * limits.reads),
     largeBytes: 64 * 2 ** 20,
   };
@@ -117,12 +122,11 @@ const needs = { packages: homePackages, needsCgroup, hasGuest: options.lab, keep
 await isolated(needs, async ({ directory, cgroup }) => {
   // The guest needs a real kernel.
   const images = resolve(await imagesFor({ ...options, smoke: options.smoke && !options.lab }, directory));
-  const withPeer = only.includes(options.lab ? 'nfsd' : 'ganesha');
   const common = {
     directory,
     images,
     farms: chooseFarms(),
-    withPeer,
+    peers: only,
     settings: options.settings,
     sizes: { ...chooseSizes(), recording: options.recording },
   };

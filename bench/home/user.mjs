@@ -17,9 +17,8 @@ export async function mountAt(server, node, path) {
   return { where, root };
 }
 
-async function logIn(server, number) {
-  const { where, root } = await mountAt(server, number, server.homes);
-  const uid = uidOf(number);
+async function mountAs(server, number, path, uid) {
+  const { where, root } = await mountAt(server, number, path);
   const client = await openClient({ ...where, uid });
 
   async function send(operation, fields, expected = OK) {
@@ -36,13 +35,24 @@ async function logIn(server, number) {
 
   const info = await send('fsinfo', { handle: root });
   const limit = (offset) => Math.min(transferBytesMax, info.readUInt32BE(afterAttributes(info, 4) + offset));
-  const home = await open('lookup', { handle: root, name: `u${number}` });
-  return { uid, where, home, send, open, readBytes: limit(0), writeBytes: limit(12), close: client.close };
+  return { uid, where, root, send, open, readBytes: limit(0), writeBytes: limit(12), close: client.close };
+}
+
+async function logIn(server, number) {
+  const user = await mountAs(server, number, server.homes, uidOf(number));
+  return { ...user, home: await user.open('lookup', { handle: user.root, name: `u${number}` }) };
+}
+
+/** Works as root in a node's own root. A server without private trees has only the homes for that. */
+export async function logInAsRoot(server, number) {
+  if (server.name !== 'farm') return logIn(server, number);
+  const user = await mountAs(server, number, server.path, 0);
+  return { ...user, home: user.root };
 }
 
 /** Logs in the first `count` users for the time of `work`. */
-export async function withUsers(server, count, work) {
-  const users = await Promise.all(numbers(count).map((number) => logIn(server, number)));
+export async function withUsers(server, count, work, enter = logIn) {
+  const users = await Promise.all(numbers(count).map((number) => enter(server, number)));
   try {
     return await work(users);
   } finally {

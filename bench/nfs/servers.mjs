@@ -31,7 +31,7 @@ export const clientAddress = (number) => `10.99.${1 + (number >> 8)}.${number & 
 const loopback = { nic: 'lo', server: address, clientAddress };
 const clientMac = (number) =>
   `52:54:00:00:${Buffer.of(1 + (number >> 8)).toString('hex')}:${Buffer.of(number & 255).toString('hex')}`;
-const ports = { ganesha: 2050, ganeshaMount: 20_048, unfs3: 2051 };
+const ports = { ganesha: 2050, ganeshaMount: 20_048, unfs3: 2051, floor: 2052 };
 
 /** Server startup timeout in seconds. */
 const startLimit = 60;
@@ -164,6 +164,12 @@ export async function startGanesha(directory, root, options = {}) {
   const args = ['-F', '-f', configuration, '-p', join(directory, 'ganesha.pid'), '-L', 'STDOUT', '-N', 'NIV_EVENT'];
   const server = await start(log, [...wrapper, 'ganesha.nfsd', ...args], /NFS SERVER INITIALIZED/);
   return { name: 'nfs-ganesha', ...server, port: ports.ganesha, mountPort: ports.ganeshaMount, path: root };
+}
+
+/** Starts the compiled bench/home/floor.c, which serves `root` under any path. */
+export async function startFloor(program, root, wrapper) {
+  const words = [...wrapper, program, root, address, String(ports.floor)];
+  return { name: 'floor', ...(await start(`${program}.log`, words, /listening/)), port: ports.floor };
 }
 
 /** Starts unfs3. `tags` enables its cluster extensions, which must be compiled into `program`. */

@@ -3,20 +3,27 @@ import { cached, fairness, root } from './busy-disk.mjs';
 import { large } from './large-files.mjs';
 import { logins, slowLogins } from './logins.mjs';
 import { roomMemory } from './memory.mjs';
-import { saving, status, unpacking } from './small-files.mjs';
+import { rootUnpacking, saving, status, unpacking } from './small-files.mjs';
 import { syncs } from './syncs.mjs';
 
+/** The floor serves no image. */
+const withImage = (load) => ({
+  ...load,
+  run: (context) => (context.server.path === undefined ? {} : load.run(context)),
+});
+
 export const loads = {
-  root,
+  root: withImage(root),
   cached,
   fairness,
   logins,
   'slow-logins': slowLogins,
   unpack: unpacking,
+  'root-unpack': rootUnpacking,
   status,
   save: saving,
   large,
-  memory: roomMemory,
+  memory: withImage(roomMemory),
   syncs,
 };
 

@@ -1,19 +1,24 @@
 // Unpacking, git status and saving, by one client and by eight.
 import { filesPerDirectory, gitStatus, save, unpack } from '../programs.mjs';
 import { rateOf, secondsOf } from '../timing.mjs';
-import { withUsers } from '../user.mjs';
+import { logInAsRoot, withUsers } from '../user.mjs';
 
 /** Makes a load of `measure`. The first pass is not counted: it lets the server's compiler warm up. */
-function byOneAndEight(unit, measure) {
+function byOneAndEight(unit, measure, enter) {
   return {
     run: ({ server, sizes }) =>
-      withUsers(server, 8, async (users) => {
-        await measure(users, sizes, 'warm');
-        return {
-          [`1 client, ${unit}`]: await measure(users.slice(0, 1), sizes, 'one'),
-          [`8 clients, ${unit}`]: await measure(users, sizes, 'eight'),
-        };
-      }),
+      withUsers(
+        server,
+        8,
+        async (users) => {
+          await measure(users, sizes, 'warm');
+          return {
+            [`1 client, ${unit}`]: await measure(users.slice(0, 1), sizes, 'one'),
+            [`8 clients, ${unit}`]: await measure(users, sizes, 'eight'),
+          };
+        },
+        enter,
+      ),
   };
 }
 
@@ -21,10 +26,16 @@ function byOneAndEight(unit, measure) {
 const unpackAll = (users, name, directories) =>
   Promise.all(users.map((user) => unpack(user, name, directories / users.length)));
 
-export const unpacking = byOneAndEight('files/s', async (users, { directories }, pass) => {
+async function unpackRate(users, { directories }, pass) {
   const seconds = await secondsOf(() => unpackAll(users, `unpack-${pass}`, directories));
   return (directories * filesPerDirectory) / seconds;
-});
+}
+
+export const unpacking = byOneAndEight('files/s', unpackRate);
+export const rootUnpacking = {
+  ...byOneAndEight('files/s', (users, sizes, pass) => unpackRate(users, sizes, `root-${pass}`), logInAsRoot),
+  writesRoots: true,
+};
 
 export const status = {
   run: ({ server, sizes: { directories, seconds } }) =>
