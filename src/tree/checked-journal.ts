@@ -18,14 +18,15 @@ export function openCheckedJournal<Entry>(
   return Journal.open<unknown>(path, (value) => replay(check(value)), damaged);
 }
 
-/** Incremental version of `openCheckedJournal`. */
+/** Incremental version of `openCheckedJournal`. `prefills` is the option of `Journal.opening`. */
 export function openingCheckedJournal<Entry>(
   path: string,
   read: (value: unknown) => Entry,
   replay: (entry: Entry) => void,
+  prefills = false,
 ): Steps<Journal<Entry>> {
   const check = checker(path, read);
-  return Journal.opening<unknown>(path, (value) => replay(check(value)));
+  return Journal.opening<unknown>(path, (value) => replay(check(value)), { prefills });
 }
 
 /** Reads the entries of a journal that another process may be writing. Throws as `openCheckedJournal` does. */

@@ -19,7 +19,7 @@ export const cachedRangeMs = 10_000;
 
 interface OpenFile {
   readonly opening: Promise<number>;
-  readonly flags: string;
+  readonly flags: string | number;
   fd: number | undefined;
   users: number;
   /** The last user closes the file. Closing it earlier would let another file take its descriptor's number. */
@@ -72,7 +72,7 @@ export class OpenFiles {
   async use<Result>(
     key: string,
     path: Buffer | string,
-    flags: string,
+    flags: string | number,
     act: (fd: number, file: WriteState) => Promise<Result>,
   ): Promise<Result> {
     const known = this.open.get(key);
@@ -170,6 +170,16 @@ export function readFully(fd: number, target: Buffer, offset: number): number {
     done += count;
   }
   return done;
+}
+
+/** Waits for all syncs, also after one has failed. Rejects with a `TreeError`. */
+export async function allDone(syncs: readonly (Promise<void> | undefined)[]): Promise<void> {
+  let failure: TreeError | NotReady | undefined;
+  const failed = (error: unknown) => {
+    failure ??= ioError(error);
+  };
+  for (const sync of syncs.map((each) => each?.catch(failed))) if (sync !== undefined) await sync;
+  if (failure !== undefined) throw failure;
 }
 
 /** Converts a system error to a `TreeError`. */

@@ -1,6 +1,17 @@
 // Keeps state across crashes, in an append-only file of JSON lines that is synced and compacted.
 
-import { close, closeSync, fstatSync, fsyncSync, ftruncateSync, openSync, renameSync, rmSync, statSync } from 'node:fs';
+import {
+  close,
+  closeSync,
+  constants,
+  fstatSync,
+  fsyncSync,
+  ftruncateSync,
+  openSync,
+  renameSync,
+  rmSync,
+  statSync,
+} from 'node:fs';
 import { dirname } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import {
@@ -31,7 +42,15 @@ import {
   writeAsync,
   writePending,
 } from './lines.ts';
+import { isPrefilled, Prefill } from './prefill.ts';
 import { findTail, Indentation, indented, rewriteTail, type Tail, warnOfHole } from './tail.ts';
+
+interface JournalOptions {
+  /** Receives the errors of damaged lines, which are then skipped. */
+  readonly damaged?: DamageHandler | undefined;
+  /** `appendAsync` keeps zeros behind the lines, for quicker syncs. The size of the file is then not theirs. */
+  readonly prefills?: boolean;
+}
 
 /**
  * Each `append` is one write(2), so a crash leaves a prefix of the lines; a torn tail (tail.ts) is cut off on open.
@@ -41,8 +60,9 @@ import { findTail, Indentation, indented, rewriteTail, type Tail, warnOfHole } f
 export class Journal<Entry> {
   private readonly path: string;
   private fd: number;
-  /** Bytes in the file. */
+  /** The bytes of the lines in the file. */
   size: number;
+  private prefill: Prefill | undefined;
   private dirty = false;
   /** Syncs run one at a time, since a failure is reported to only one of two concurrent ones. */
   private readonly syncs = new SharedRun(() => this.sync());
@@ -66,7 +86,8 @@ export class Journal<Entry> {
   /** The directory entry may not be durable yet: the file was created or renamed, possibly by an earlier process. */
   private needsDirectorySync = true;
 
-  private constructor(path: string, fd: number, size: number) {
+  private constructor(path: string, fd: number, size: number, prefill: Prefill | undefined) {
+    this.prefill = prefill;
     this.path = path;
     this.fd = fd;
     this.size = size;
@@ -79,11 +100,15 @@ export class Journal<Entry> {
    * handler is given; then damaged lines are skipped, including those `replay` rejects with that code.
    */
   static open<Entry>(path: string, replay: (entry: Entry) => void, damaged?: DamageHandler): Journal<Entry> {
-    return runToCompletion(Journal.opening(path, replay, damaged));
+    return runToCompletion(Journal.opening(path, replay, { damaged }));
   }
 
   /** Incremental version of `open`. */
-  static *opening<Entry>(path: string, replay: (entry: Entry) => void, damaged?: DamageHandler): Steps<Journal<Entry>> {
+  static *opening<Entry>(
+    path: string,
+    replay: (entry: Entry) => void,
+    { damaged, prefills = false }: JournalOptions = {},
+  ): Steps<Journal<Entry>> {
     yield* preloading(() => preloadFile(path));
     let intactBytes = 0;
     for (const { text, line } of readJournalChunks(path, damaged !== undefined)) {
@@ -92,10 +117,10 @@ export class Journal<Entry> {
       yield;
     }
     const fd = yield* onDisk(
-      () => openFile(path),
-      () => openFileAsync(path),
+      () => openFile(path, prefills),
+      () => openFileAsync(path, prefills),
     );
-    if (intactBytes < fstatSync(fd).size) {
+    if (intactBytes < fstatSync(fd).size && !(prefills && isPrefilled(fd, intactBytes))) {
       warnOfHole(path, fd, intactBytes);
       ftruncateSync(fd, intactBytes);
       // After another power cut, new lines must not be followed by the rest of the old ones.
@@ -104,7 +129,12 @@ export class Journal<Entry> {
         () => fsyncAsync(fd),
       );
     }
-    return new Journal<Entry>(path, fd, intactBytes);
+    return new Journal<Entry>(
+      path,
+      fd,
+      intactBytes,
+      prefills ? new Prefill(intactBytes, fstatSync(fd).size) : undefined,
+    );
   }
 
   /** Returns false if the file was removed or replaced. */
@@ -131,7 +161,7 @@ export class Journal<Entry> {
     const bytes = this.indentation.at(this.size, lines);
     try {
       if (this.isTorn) ftruncateSync(this.fd, this.size);
-      writeAll(this.fd, bytes);
+      writeAll(this.fd, bytes, this.size);
       this.isTorn = false;
     } catch (error) {
       this.isTorn = true;
@@ -153,7 +183,7 @@ export class Journal<Entry> {
       const bytes = this.indentation.at(this.size, lines);
       try {
         if (this.isTorn) await ftruncateAsync(this.fd, this.size);
-        await writeFullyAsync(this.fd, bytes, null);
+        await writeFullyAsync(this.fd, bytes, this.size);
         this.isTorn = false;
       } catch (error) {
         this.isTorn = true;
@@ -163,6 +193,7 @@ export class Journal<Entry> {
       this.successor?.later.push(lines);
       this.size += bytes.length;
       this.dirty = true;
+      await this.prefill?.after(this.fd, this.size);
       return bytes.length;
     });
   }
@@ -225,7 +256,7 @@ export class Journal<Entry> {
     this.stopCompacting();
     const tempPath = `${this.path}.new`;
     rmSync(tempPath, { force: true });
-    const fd = openFile(tempPath);
+    const fd = openFile(tempPath, this.prefill !== undefined);
     const successor: ReplacementFile = { fd, size: 0, later: [] };
     try {
       for (const slice of slices(encodeEntries(entries))) write(successor, slice);
@@ -252,6 +283,7 @@ export class Journal<Entry> {
     this.fd = fd;
     this.size = size;
     this.lost = false;
+    this.prefill &&= new Prefill(size);
     this.indentation = new Indentation(size);
     this.inherited = undefined;
     const release = () => close(old, () => {}); // ignore errors: the old file is obsolete
@@ -281,7 +313,7 @@ export class Journal<Entry> {
   private async replace(entries: Iterable<Entry>): Promise<boolean> {
     const tempPath = `${this.path}.new`;
     rmSync(tempPath, { force: true });
-    const successor: ReplacementFile = { fd: openFile(tempPath), size: 0, later: [] };
+    const successor: ReplacementFile = { fd: openFile(tempPath, this.prefill !== undefined), size: 0, later: [] };
     this.successor = successor;
     let finishTakeover: () => void = () => {};
     const requireWanted = () => {
@@ -332,6 +364,9 @@ export class Journal<Entry> {
     try {
       if (this.dirty && this.syncs.pending === undefined) await this.stableForReading();
       else await this.stable();
+      // A journal at rest is plain text. Zeros that an earlier process has left stay, since its disk may be frozen.
+      if (this.prefill?.hasWritten === true && isPrefilled(this.fd, this.size))
+        await ftruncateAsync(this.fd, this.size);
     } catch (error) {
       // Lines that failed to sync are still readable. Rewrite them, or the next process would append after a hole on
       // disk.
@@ -345,15 +380,20 @@ export class Journal<Entry> {
   }
 }
 
+/** With O_APPEND, Linux ignores the offset of a write. */
+function flagsOf(prefills: boolean): number {
+  return constants.O_RDWR | constants.O_CREAT | (prefills ? 0 : constants.O_APPEND);
+}
+
 /** Opens a file for appending. It is owned by the directory's owner, even if root creates it. */
-function openFile(path: string): number {
-  const fd = openSync(path, 'a+', 0o600);
+function openFile(path: string, prefills: boolean): number {
+  const fd = openSync(path, flagsOf(prefills), 0o600);
   chownToDirectoryOwner(path, dirname(path));
   return fd;
 }
 
-async function openFileAsync(path: string): Promise<number> {
-  const fd = await openAsync(path, 'a+', 0o600);
+async function openFileAsync(path: string, prefills: boolean): Promise<number> {
+  const fd = await openAsync(path, flagsOf(prefills), 0o600);
   await chownToDirectoryOwnerAsync(fd, dirname(path));
   return fd;
 }

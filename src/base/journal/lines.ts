@@ -40,13 +40,13 @@ export function* slices(lines: Iterable<string>): Iterable<readonly string[]> {
 
 export function write(successor: ReplacementFile, lines: readonly string[]): void {
   const bytes = Buffer.from(lines.join(''));
-  writeAll(successor.fd, bytes);
+  writeAll(successor.fd, bytes, successor.size);
   successor.size += bytes.length;
 }
 
 export async function writeAsync(successor: ReplacementFile, lines: readonly string[]): Promise<void> {
   const bytes = Buffer.from(lines.join(''));
-  await writeFullyAsync(successor.fd, bytes, null);
+  await writeFullyAsync(successor.fd, bytes, successor.size);
   successor.size += bytes.length;
 }
 
@@ -55,8 +55,10 @@ export function writePending(successor: ReplacementFile): void {
   successor.later = [];
 }
 
-export function writeAll(fd: number, bytes: Buffer): void {
-  for (let done = 0; done < bytes.length; ) done += writeSync(fd, bytes, done);
+/** Writes at `offset`, or else at the descriptor's position. */
+export function writeAll(fd: number, bytes: Buffer, offset?: number): void {
+  for (let done = 0; done < bytes.length; )
+    done += writeSync(fd, bytes, done, bytes.length - done, offset === undefined ? null : offset + done);
 }
 
 /** Called for a damaged line. The line is skipped unless the handler throws. */

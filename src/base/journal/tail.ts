@@ -4,7 +4,7 @@
 //
 // The file itself shows where its tail begins. A line is indented by a space unless everything before the previous
 // unindented line is on disk. So the tail begins at the last unindented line but one.
-import { fstatSync, readSync } from 'node:fs';
+import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { readFullyAsync, withOpenFile, writeFullyAsync } from '../disk/async-fs.ts';
 import { systemCode } from '../errors.ts';
 
@@ -42,6 +42,16 @@ export function findTail(fd: number, keepsHoles = false): Tail {
     following = bytes[0] ?? zero;
   }
   return { start: 0, end: end ?? 0 };
+}
+
+/** Returns the bytes of a journal's complete lines, without prefilled zeros (prefill.ts). */
+export function journalLength(path: string): number {
+  const fd = openSync(path, 'r');
+  try {
+    return findTail(fd, true).end;
+  } finally {
+    closeSync(fd);
+  }
 }
 
 /** Call before cutting a file at `end`. Damage within its last lines looks like a torn tail, so it must not pass unseen. */

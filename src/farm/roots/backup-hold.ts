@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path';
 import { systemCode } from '../../base/errors.ts';
 import { listDirectory } from '../../base/files/list-directory.ts';
 import { makeOwnedDirectory } from '../../base/files/owner.ts';
+import { journalLength } from '../../base/journal/tail.ts';
 import { backupHolder, heldDirectory, stateDirectory } from '../config/directory.ts';
 import { lockHolder } from '../edit/config-lock.ts';
 
@@ -21,7 +22,7 @@ export function isHeld(farm: string): boolean {
  * call this.
  */
 export function holdJournals(farm: string, nodes: readonly string[]): void {
-  for (const node of nodes) holdFile(farm, join('private', node, 'journal'));
+  for (const node of nodes) holdFile(farm, join('private', node, 'journal'), journalLength);
 }
 
 /** Pins the remaining files in `state/`: journals and atomically replaced files. */
@@ -32,16 +33,16 @@ export function holdOtherState(farm: string): void {
 }
 
 /**
- * Hard-links a state file with its size as suffix. Journals are only appended to or replaced, so that prefix is stable.
+ * Hard-links a state file with its length as suffix. Journals are only appended to or replaced, so that prefix is stable.
  */
-function holdFile(farm: string, path: string): void {
+function holdFile(farm: string, path: string, lengthOf?: (path: string) => number): void {
   const from = join(stateDirectory(farm), path);
   for (;;) {
     const before = lstatSync(from, { throwIfNoEntry: false });
     if (before === undefined) return;
-    const held = join(heldDirectory(farm), `${path}.${before.size}`);
-    makeOwnedDirectory(dirname(held), 0o700);
     try {
+      const held = join(heldDirectory(farm), `${path}.${lengthOf?.(from) ?? before.size}`);
+      makeOwnedDirectory(dirname(held), 0o700);
       if (linkOrCopy(from, held).ino === before.ino) return;
       rmSync(held); // the file was replaced after its size was read
     } catch (error) {

@@ -1,7 +1,7 @@
 // Stores the data of files written by a node, as numbered content files in one directory.
 
 import type { BigIntStats } from 'node:fs';
-import { fstatSync, opendirSync, rmSync, statSync } from 'node:fs';
+import { constants, fstatSync, opendirSync, rmSync, statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import {
@@ -15,6 +15,7 @@ import {
   writeFullyAsync,
 } from '../../base/disk/async-fs.ts';
 import type { DiskQueue, JobKind } from '../../base/disk/disk-queue.ts';
+import { logsInOrder } from '../../base/disk/ordered-log.ts';
 import type { Requester } from '../../base/disk/waiting-call.ts';
 import { currentCall, Loads, NotReady, ownWork } from '../../base/disk/waiting-call.ts';
 import { systemCode } from '../../base/errors.ts';
@@ -57,6 +58,8 @@ export class Contents {
   private namesUnsynced = true;
   /** The latest directory sync. */
   private syncingNames: Promise<void> = Promise.resolve();
+  /** The sync of a new file covers its name. Undefined until the first is made. */
+  private logsInOrder: boolean | undefined;
   private isClosed = false;
   private readonly removals = new SerialQueue();
   private readonly syncing = new Map<number, { readonly running: Promise<void>; queued: Promise<void> | undefined }>();
@@ -83,7 +86,7 @@ export class Contents {
 
   private async withFile<Result>(
     content: number,
-    flags: string,
+    flags: string | number,
     act: (fd: number, file: WriteState) => Promise<Result>,
   ): Promise<Result> {
     try {
@@ -93,21 +96,28 @@ export class Contents {
     }
   }
 
-  /** Runs `act` with the content's file, which is created if necessary. */
-  private async change<Result>(content: number, act: (fd: number) => Promise<Result>): Promise<Result> {
+  /** Runs `act` with the content's file, which is created if necessary. An empty content seldom has one. */
+  private async change<Result>(
+    content: number,
+    isEmpty: boolean,
+    act: (fd: number) => Promise<Result>,
+  ): Promise<Result> {
     const change = (fd: number, file: WriteState) =>
       act(fd).finally(() => {
         file.isDirty = true;
       });
-    try {
-      return await this.withFile(content, 'r+', change).catch((error: unknown) => {
-        if (systemCode(error) !== 'ENOENT') throw error;
-        return this.withFile(content, 'w+', async (fd, file) => {
-          this.namesUnsynced = true;
-          await chownToDirectoryOwnerAsync(fd, this.directory);
-          return change(fd, file);
-        });
+    const create = () =>
+      this.withFile(content, constants.O_RDWR | constants.O_CREAT, async (fd, file) => {
+        this.logsInOrder ??= logsInOrder(statfsSync(this.directory).type);
+        if (!this.logsInOrder) this.namesUnsynced = true;
+        await chownToDirectoryOwnerAsync(fd, this.directory);
+        return change(fd, file);
       });
+    try {
+      if (isEmpty) return await create();
+      return await this.withFile(content, 'r+', change).catch((error: unknown) =>
+        systemCode(error) === 'ENOENT' ? create() : Promise.reject(error),
+      );
     } catch (error) {
       throw ioError(error);
     } finally {
@@ -126,7 +136,7 @@ export class Contents {
 
   /** Returns the allocated bytes, excluding holes. On failure, the content is no longer than its previous `size`. */
   write(content: number, bytes: Buffer, offset: number, size: number): Promise<number> {
-    return this.change(content, async (fd) => {
+    return this.change(content, size === 0, async (fd) => {
       try {
         await writeFullyAsync(fd, bytes, offset);
       } catch (error) {
@@ -140,7 +150,7 @@ export class Contents {
 
   /** Returns the allocated bytes. */
   async resize(content: number, size: number): Promise<number> {
-    const allocated = await this.change(content, async (fd) => {
+    const allocated = await this.change(content, false, async (fd) => {
       await ftruncateAsync(fd, size);
       return fstatSync(fd).blocks * sectorBytes;
     });

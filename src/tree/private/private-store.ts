@@ -10,7 +10,7 @@ import { forEach, onDisk, runCooperatively, type Steps } from '../../base/steps.
 import { type Base, type Content, lastPrivateNumber } from '../base.ts';
 import { NumberMap } from '../large-maps.ts';
 import type { SeriesStart } from '../number-series.ts';
-import { ioError, type OpenFiles } from '../open-files.ts';
+import { allDone, ioError, type OpenFiles } from '../open-files.ts';
 import type { TagClient } from '../tags/tags.ts';
 import type { ObjectId } from '../tree.ts';
 import { type Adapted, adaptServed, adaptStored, noHistory } from './adapt.ts';
@@ -355,11 +355,10 @@ export class PrivateStore {
   /** Resolves once an object's data and metadata are on disk. */
   async sync(id: ObjectId): Promise<void> {
     const object = this.object(id);
-    if (typeof object?.content === 'number') {
-      if (object.size > 0 && this.recovery.isOld(object.content)) this.contents.markUnsynced(object.content);
-      await this.contents.sync(object.content);
-    }
-    await this.stable();
+    if (typeof object?.content !== 'number') return await this.stable();
+    if (object.size > 0 && this.recovery.isOld(object.content)) this.contents.markUnsynced(object.content);
+    // Only a copy or a truncation must reach the disk before its line, and `stable` sees to that.
+    await allDone([this.contents.sync(object.content), this.stable()]);
   }
 
   /** Journals the sizes and times of all written files before closing. */

@@ -32,7 +32,7 @@ export class StateJournal {
   /** Opens the journal and applies all its changes to `state`. */
   static *opening(path: string, state: PrivateState): Steps<StateJournal> {
     return new StateJournal(
-      yield* openingCheckedJournal(path, readChanges, (changes) => state.applyAll(changes)),
+      yield* openingCheckedJournal(path, readChanges, (changes) => state.applyAll(changes), true),
       state,
     );
   }
