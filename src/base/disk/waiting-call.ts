@@ -29,7 +29,6 @@ export const ownWork: Requester = { client: '', uid: 0 };
 
 /** The call whose attempt is running. An attempt ends at its first `await`. */
 let current: WaitingCall | undefined;
-let attempts = 0;
 
 function runAs<Result>(call: WaitingCall | undefined, act: () => Result): Result {
   const outer = current;
@@ -51,6 +50,8 @@ export class WaitingCall {
   readonly requester: Requester;
   /** The outcomes of this call's loads, by `Loads` instance and key. */
   outcomes: Map<object, Map<string, () => unknown>> | undefined;
+  /** See `Findings`. A call rarely looks at two trees, so it keeps only those of the last. */
+  findings: { readonly owner: object; readonly values: Map<number, unknown> } | undefined;
   /** The reply must not be sent before this resolves. */
   beforeReply: Promise<void> | undefined;
   private pausedMs = 0;
@@ -71,7 +72,6 @@ export class WaitingCall {
 
   /** Runs `act` once on behalf of this call. */
   attempt<Result>(act: () => Result): Result {
-    attempts += 1;
     return runAs(this, act);
   }
 
@@ -83,6 +83,7 @@ export class WaitingCall {
 
   private retry<Result>(act: () => Result | Promise<Result>, error: unknown): Promise<Result> {
     if (!(error instanceof NotReady)) throw error;
+    this.findings = undefined;
     return error.until.then(() => this.whenReady(act));
   }
 }
@@ -103,9 +104,14 @@ export function currentCall(): WaitingCall | undefined {
   return current;
 }
 
-/** Identifies the running attempt, within which one look at the file system is enough. */
-export function currentAttempt(): number | undefined {
-  return current === undefined ? undefined : attempts;
+/** What a call has found out about objects, so that it looks at each only once. `NotReady` makes it look again. */
+export class Findings<Value> {
+  /** Returns the findings of the current call. Outside a call, nothing is remembered. */
+  get ofCall(): Map<number, Value> {
+    if (current === undefined) return new Map();
+    if (current.findings?.owner !== this) current.findings = { owner: this, values: new Map() };
+    return current.findings.values as Map<number, Value>;
+  }
 }
 
 /** Values that a call loads asynchronously. They stay with the call, so it ends even if all caches drop them. */

@@ -1,7 +1,7 @@
 // Creates a file system object on disk, with its owner, mode and times.
 
 import { randomBytes } from 'node:crypto';
-import { type BigIntStats, closeSync, constants, fstatSync } from 'node:fs';
+import { type BigIntStats, closeSync, constants } from 'node:fs';
 import {
   chmodAsync,
   chownAsync,
@@ -17,16 +17,14 @@ import {
 } from '../../base/disk/async-fs.ts';
 import { type AttributeChange, type Name, type NewObject, TreeError } from '../tree.ts';
 import type { DiskAcls } from './acl/disk-acls.ts';
-import { fdPath, lstatAt, openPathAt } from './descriptors.ts';
-import { diskError, type ExactTimes } from './object.ts';
+import { fdPath, lstatAt, openPathAt, statOf } from './descriptors.ts';
+import { diskError, kindOf } from './object.ts';
 import { makeSpecialFile } from './special-files.ts';
-import { setTimes } from './times.ts';
+import { type ChangedObject, setTimes } from './times.ts';
 
 /** The caller closes `fd`, which is writable for regular files and O_PATH otherwise. */
-interface CreatedObject {
+interface CreatedObject extends ChangedObject {
   readonly fd: number;
-  readonly stat: BigIntStats;
-  readonly times: ExactTimes | undefined;
 }
 
 /** Creates an object. Throws EXIST if the name is taken. `now` is in milliseconds since the epoch. */
@@ -46,14 +44,13 @@ export async function createOnDisk(
         directory,
         name,
         await openAsync(fdPath(directory, name), O_CREAT | O_EXCL | O_NOFOLLOW | O_RDWR, permissions | 0o600),
-        object,
         change,
         acls,
       );
     }
     if (object.kind === 'directory') {
       await mkdirAsync(fdPath(directory, name), permissions | 0o700);
-      return await initAttributes(directory, name, openCreated(directory, name, object, now), object, change, acls);
+      return await initAttributes(directory, name, openCreated(directory, name, object, now), change, acls);
     }
     return await createViaTempName(directory, name, object, change, now, acls);
   } catch (error) {
@@ -66,14 +63,13 @@ async function initAttributes(
   directory: number,
   name: Name,
   fd: number,
-  object: NewObject,
   change: AttributeChange,
   acls: DiskAcls | undefined,
 ): Promise<CreatedObject> {
   try {
-    const allowed = await withinDefaultAcl(directory, fd, change, acls);
-    const times = await applyChange(fd, object.kind, withoutInitialValues(fd, allowed), undefined);
-    return { fd, stat: fstatSync(fd, { bigint: true }), times };
+    const stat = statOf(fd);
+    const allowed = change.mode === undefined ? change : await withinDefaultAcl(directory, stat, change, acls);
+    return { fd, ...(await applyChange(fd, { stat, times: undefined }, withoutInitialValues(stat, allowed))) };
   } catch (error) {
     await removeIfSame(directory, name, fd);
     await closeAsync(fd);
@@ -82,22 +78,21 @@ async function initAttributes(
 }
 
 /** Leaves out the size and the mode if a new object has them already. Set-id bits would not survive its chown(2). */
-function withoutInitialValues(fd: number, { mode, size, ...rest }: AttributeChange): AttributeChange {
-  const needsMode = mode !== undefined && (mode > 0o777 || mode !== (fstatSync(fd).mode & 0o7777));
+function withoutInitialValues(stat: BigIntStats, { mode, size, ...rest }: AttributeChange): AttributeChange {
+  const needsMode = mode !== undefined && (mode > 0o777 || mode !== (Number(stat.mode) & 0o7777));
   return { ...rest, ...(needsMode && { mode }), ...(size !== undefined && size > 0 && { size }) };
 }
 
 /** Masks a new object's mode with its directory's default ACL; otherwise chmod(2) would restore the denied bits. */
 async function withinDefaultAcl(
   directory: number,
-  fd: number,
+  stat: BigIntStats,
   change: AttributeChange,
   acls: DiskAcls | undefined,
 ): Promise<AttributeChange> {
   if (acls === undefined || change.mode === undefined) return change;
-  const stat = fstatSync(fd);
   // Special files are created with a fixed mode, which reveals nothing about the ACL.
-  const dropped = stat.isFile() || stat.isDirectory() ? change.mode & 0o777 & ~stat.mode : undefined;
+  const dropped = stat.isFile() || stat.isDirectory() ? change.mode & 0o777 & ~Number(stat.mode) : undefined;
   if (dropped === 0 || stat.isSymbolicLink()) return change;
   return { ...change, mode: change.mode & ~(await acls.withheld(directory, dropped)) };
 }
@@ -108,7 +103,7 @@ const clockSlackMs = 1000;
 /** Throws STALE if another process replaced the new object, since the replacement must not get its owner and mode. */
 function openCreated(directory: number, name: Name, object: NewObject, now: number): number {
   const fd = openPathAt(directory, name);
-  const stat = fstatSync(fd, { bigint: true });
+  const stat = statOf(fd);
   const isOld = stat.birthtimeNs !== 0n && Number(stat.birthtimeNs / 1_000_000n) < now - clockSlackMs;
   const isKind =
     stat.isDirectory() === (object.kind === 'directory') &&
@@ -121,7 +116,7 @@ function openCreated(directory: number, name: Name, object: NewObject, now: numb
 }
 
 async function removeIfSame(directory: number, name: Name, fd: number): Promise<void> {
-  const created = fstatSync(fd, { bigint: true });
+  const created = statOf(fd);
   const current = lstatAt(directory, name);
   if (current === undefined || current.ino !== created.ino || current.dev !== created.dev) return;
   if (created.isDirectory()) await rmdirAsync(fdPath(directory, name));
@@ -147,14 +142,13 @@ async function createViaTempName(
     directory,
     tempName,
     openCreated(directory, tempName, object, now),
-    object,
     change,
     acls,
   );
   try {
     await linkAsync(fdPath(directory, tempName), fdPath(directory, name));
     await removeIfSame(directory, tempName, created.fd);
-    return { ...created, stat: fstatSync(created.fd, { bigint: true }) };
+    return { ...created, stat: statOf(created.fd) };
   } catch (error) {
     await removeIfSame(directory, tempName, created.fd);
     await closeAsync(created.fd);
@@ -163,22 +157,17 @@ async function createViaTempName(
 }
 
 /** Sets the owner before the mode, because chown(2) clears the set-id bits. */
-export async function applyChange(
-  fd: number,
-  kind: NewObject['kind'],
-  change: AttributeChange,
-  known: ExactTimes | undefined,
-): Promise<ExactTimes | undefined> {
-  if (change.size !== undefined) await truncate(fd, kind, change.size);
-  if (change.uid !== undefined || change.gid !== undefined) {
-    const { uid, gid } = fstatSync(fd);
-    const owner = { uid: change.uid ?? uid, gid: change.gid ?? gid };
-    // Skip a no-op chown(2), which would fail for non-root users.
-    if (owner.uid !== uid || owner.gid !== gid) await chownAsync(fdPath(fd), owner.uid, owner.gid);
-  }
-  if (change.mode !== undefined && kind !== 'symlink') await chmodAsync(fdPath(fd), change.mode);
-  if (change.atime === undefined && change.mtime === undefined) return known;
-  return setTimes(fd, fstatSync(fd, { bigint: true }), known, change);
+export async function applyChange(fd: number, before: ChangedObject, change: AttributeChange): Promise<ChangedObject> {
+  const { size, uid = -1, gid = -1, mode, atime, mtime } = change;
+  const { stat } = before;
+  if (size !== undefined) await truncate(fd, kindOf(stat), size);
+  // Skip a no-op chown(2), which would fail for non-root users.
+  if ((uid >= 0 && uid !== Number(stat.uid)) || (gid >= 0 && gid !== Number(stat.gid)))
+    await chownAsync(fdPath(fd), uid, gid);
+  const setsMode = mode !== undefined && !stat.isSymbolicLink();
+  if (setsMode) await chmodAsync(fdPath(fd), mode);
+  if (atime === undefined && mtime === undefined) return { stat: statOf(fd), times: before.times };
+  return await setTimes(fd, before.times, change, setsMode);
 }
 
 async function truncate(pathFd: number, kind: NewObject['kind'], size: number): Promise<void> {

@@ -3,6 +3,7 @@
 
 import { type BigIntStats, closeSync, constants, fstatSync, lstatSync, openSync } from 'node:fs';
 import { openAsync, statfsAsync } from '../../base/disk/async-fs.ts';
+import { logsInOrder } from '../../base/disk/ordered-log.ts';
 import { systemCode } from '../../base/errors.ts';
 import { type Name, type ObjectId, TreeError } from '../tree.ts';
 
@@ -16,7 +17,16 @@ const { O_DIRECTORY, O_NOFOLLOW } = constants;
 
 /** Returns the path of `name` relative to `fd`, or of `fd` itself. */
 export function fdPath(fd: number, name?: Name): Buffer | string {
-  return name === undefined ? `/proc/self/fd/${fd}` : Buffer.from(`/proc/self/fd/${fd}/${name}`, 'latin1');
+  if (name === undefined) return `/proc/self/fd/${fd}`;
+  const path = `/proc/self/fd/${fd}/${name}`;
+  // Node.js encodes a string as UTF-8.
+  return /[^\0-\x7f]/.test(name) ? Buffer.from(path, 'latin1') : path;
+}
+
+const inNanoseconds = { bigint: true } as const;
+
+export function statOf(fd: number): BigIntStats {
+  return fstatSync(fd, inNanoseconds);
 }
 
 /** Returns undefined if the entry does not exist. */
@@ -29,9 +39,9 @@ export function openPathAt(directory: number, name: Name): number {
   return openSync(fdPath(directory, name), O_PATH | O_NOFOLLOW);
 }
 
-/** Opens a directory with O_PATH; does not follow symlinks. The caller closes the descriptor. */
-export function openDirectoryAt(directory: number, name: Name): number {
-  return openSync(fdPath(directory, name), O_PATH | O_DIRECTORY | O_NOFOLLOW);
+/** Opens a directory without following a symlink. The caller closes the descriptor. */
+export function openDirectoryAt(directory: number, name: Name, access = O_PATH): number {
+  return openSync(fdPath(directory, name), access | O_DIRECTORY | O_NOFOLLOW);
 }
 
 /** Runs `act` with the entry's O_PATH descriptor and stat. */
@@ -42,7 +52,7 @@ export function withPathFd<Result>(
 ): Result {
   const fd = openPathAt(directory, name);
   try {
-    return act(fd, fstatSync(fd, { bigint: true }));
+    return act(fd, statOf(fd));
   } finally {
     closeSync(fd);
   }
@@ -55,8 +65,6 @@ export function reopen(fd: number, flags: number): number {
   return openSync(fdPath(fd), flags | reopenFlags);
 }
 
-/** statfs(2) types of ext4 and XFS, which log metadata in order, and tmpfs, where order is irrelevant. */
-const orderedLogFsTypes: readonly number[] = [0xef53, 0x58465342, 0x01021994];
 /** Not defined by Node. */
 const O_TMPFILE = 0o20000000 | O_DIRECTORY;
 
@@ -65,7 +73,7 @@ const O_TMPFILE = 0o20000000 | O_DIRECTORY;
  * synced directly. Undefined if the file system is full or has no ordered log.
  */
 export async function openSyncBarrier(directory: number): Promise<number | undefined> {
-  if (!orderedLogFsTypes.includes((await statfsAsync(fdPath(directory))).type)) return undefined;
+  if (!logsInOrder((await statfsAsync(fdPath(directory))).type)) return undefined;
   try {
     return await openAsync(fdPath(directory), O_TMPFILE | constants.O_RDWR, 0o600);
   } catch (error) {

@@ -34,8 +34,6 @@ interface DirtyObject {
   idleSweeps: number;
   /** The object has changed since its last sync began. */
   isChanged: boolean;
-  /** The number of changes in progress. */
-  changes: number;
   requester?: Requester | undefined;
 }
 
@@ -51,31 +49,35 @@ export class DirtyObjects {
     this.root = root;
   }
 
-  /** Runs a change of the object behind `fd` and marks the object dirty. Call it within a job. */
-  async changing<Result>({ id, kind }: KnownObject, fd: number, change: () => Eventually<Result>): Promise<Result> {
-    const hasRoom = this.dirty.size < maxDirtyObjects || this.dirty.has(id);
-    const key = kind !== 'file' && kind !== 'directory' ? barrier : hasRoom ? id : everything;
-    // The descriptor is opened first, since running out of them afterwards would leave the change unsynced.
-    const opened = key === id && !this.dirty.has(key) ? await this.jobs.reopen(fd, constants.O_RDONLY) : undefined;
-    const object = this.dirty.get(key) ?? this.track(key, opened, key === id && kind === 'file');
-    if (opened !== undefined && opened !== object.fd) this.jobs.close(opened); // a concurrent change was first
-    object.changes += 1;
+  /** Runs a change of the object behind `fd`, which may be O_PATH, and marks the object dirty. Call it within a job. */
+  async changing<Result>(object: KnownObject, fd: number, change: () => Promise<Result>): Promise<Result> {
+    // It is opened first, since running out of descriptors afterwards would leave the change unsynced.
+    const opened = this.keyOf(object) === object.id ? await this.jobs.reopen(fd, constants.O_RDONLY) : undefined;
     try {
       const result = await change();
-      object.isChanged = true;
-      object.idleSweeps = 0;
+      this.changed(object, opened);
       return result;
     } finally {
-      object.changes -= 1;
-      if (!object.isChanged && object.changes === 0 && object.sync.pending === undefined) this.forget(key);
+      if (opened !== undefined) this.jobs.close(opened);
     }
   }
 
-  /** Like `changing`, for data. If too many files are uncommitted, it syncs at once, by the writable `fd`. */
-  async writing(file: KnownObject, fd: number, write: () => Promise<void>): Promise<void> {
-    if (this.dirty.size < maxDirtyObjects / 2 || this.dirty.has(file.id)) return this.changing(file, fd, write);
-    await write();
-    await fsyncAsync(fd);
+  /** Marks an object dirty. `fd` must have been open since before the change, and not with O_PATH. */
+  changed(object: KnownObject, fd: number | undefined): void {
+    const key = fd === undefined && this.keyOf(object) === object.id ? everything : this.keyOf(object);
+    const dirty = this.dirty.get(key) ?? this.track(key, key === object.id ? fd : undefined, object.kind === 'file');
+    dirty.isChanged = true;
+    dirty.idleSweeps = 0;
+  }
+
+  private keyOf({ id, kind }: KnownObject): number {
+    if (kind !== 'file' && kind !== 'directory') return barrier;
+    return this.dirty.size < maxDirtyObjects || this.dirty.has(id) ? id : everything;
+  }
+
+  /** Like `changed`, for data. If too many files are uncommitted, it syncs at once. Call it within a job. */
+  written(file: KnownObject, fd: number): Eventually<void> {
+    return this.dirty.size < maxDirtyObjects / 2 || this.dirty.has(file.id) ? this.changed(file, fd) : fsyncAsync(fd);
   }
 
   /** Stops tracking an object that was deleted. */
@@ -83,7 +85,7 @@ export class DirtyObjects {
     const fd = this.dirty.get(key)?.fd;
     this.dirty.delete(key);
     this.failed.delete(key);
-    if (fd !== undefined) this.jobs.close(fd);
+    if (fd !== undefined) this.jobs.release(fd);
   }
 
   /** Releases the objects that could not be synced, so that their disk can be unmounted. */
@@ -91,16 +93,14 @@ export class DirtyObjects {
     for (const key of this.dirty.keys()) this.forget(key);
   }
 
-  /** Resolves once the earlier changes of these objects are on disk. */
-  async stable(ids: Iterable<ObjectId> = this.dirty.keys()): Promise<void> {
-    const keys = new Set([...ids, ...this.failed, barrier, everything]);
-    const results = await Promise.allSettled([...keys].map((key) => this.synced(key)));
-    for (const result of results) if (result.status === 'rejected') throw result.reason;
+  /** Returns the syncs that cover the earlier changes of these objects. */
+  syncs(ids: Iterable<ObjectId> = this.dirty.keys()): Promise<void>[] {
+    const keys = this.dirty.size === 0 ? [] : [...new Set([...ids, ...this.failed, barrier, everything])];
+    return keys.map((key) => this.synced(key)).filter((sync) => sync !== undefined);
   }
 
-  /** Like `stable` for one file; undefined if it has no unsynced change. */
-  commit(id: ObjectId): Promise<void> | undefined {
-    return this.dirty.has(id) ? this.stable([id]) : undefined;
+  has(id: ObjectId): boolean {
+    return this.dirty.has(id);
   }
 
   /** Syncs the files that no call waits for. Clients learn of a failure by the disk's count of losses. */
@@ -109,7 +109,7 @@ export class DirtyObjects {
       if (!object.isFile || object.sync.pending !== undefined || ++object.idleSweeps < maxIdleSweeps) continue;
       this.synced(key)?.catch(() => {
         // Repeating the sync for ever would keep all clients of this disk sending their data again.
-        if (object.idleSweeps > 0 && object.changes === 0 && this.dirty.get(key) === object) this.forget(key);
+        if (object.idleSweeps > 0 && this.dirty.get(key) === object) this.forget(key);
       });
     }
   }
@@ -119,18 +119,19 @@ export class DirtyObjects {
     if (object?.isChanged !== true) return object?.sync.pending;
     object.requester = currentCall()?.requester;
     // The sync runs even if the object is removed first, since a crash may undo the removal.
-    return this.jobs.using([object.fd ?? this.root], () => object.sync.run());
+    const run = () => object.sync.run();
+    return object.sync.pending === undefined ? run() : this.jobs.using([object.fd ?? this.root], run);
   }
 
   private track(key: number, fd: number | undefined, isFile: boolean): DirtyObject {
     const object: DirtyObject = {
       fd,
-      isFile,
+      isFile: isFile && fd !== undefined,
       idleSweeps: 0,
       isChanged: false,
-      changes: 0,
       sync: new SharedRun(() => this.sync(key, object)),
     };
+    if (fd !== undefined) this.jobs.hold(fd);
     this.dirty.set(key, object);
     return object;
   }
@@ -155,7 +156,7 @@ export class DirtyObjects {
       }
       throw error;
     } finally {
-      if (!object.isChanged && object.changes === 0 && this.dirty.get(key) === object) this.forget(key);
+      if (!object.isChanged && this.dirty.get(key) === object) this.forget(key);
     }
   }
 

@@ -47,9 +47,14 @@ export class DiskJobs {
     return this.using(fds, () => this.queue.run(kind, job, requester));
   }
 
+  /** Keeps a descriptor open until `release`, even if it is given to `close`. */
+  hold(fd: number): void {
+    this.users.set(fd, (this.users.get(fd) ?? 0) + 1);
+  }
+
   /** Keeps descriptors open until `work` has ended. */
   async using<Result>(fds: readonly number[], work: () => Promise<Result>): Promise<Result> {
-    for (const fd of fds) this.users.set(fd, (this.users.get(fd) ?? 0) + 1);
+    for (const fd of fds) this.hold(fd);
     const result = work();
     this.running.add(result);
     try {
@@ -101,7 +106,7 @@ export class DiskJobs {
     while (this.running.size > 0) await Promise.allSettled(this.running);
   }
 
-  private release(fd: number): void {
+  release(fd: number): void {
     const left = (this.users.get(fd) ?? 1) - 1;
     if (left > 0) {
       this.users.set(fd, left);

@@ -1,12 +1,12 @@
 // Read operations of a tree backed by a server directory. Write operations are in disk-tree.ts.
 
 import type { StatsFs } from 'node:fs';
-import { type BigIntStats, fstatSync, readlinkSync, statfsSync } from 'node:fs';
+import { type BigIntStats, constants, readlinkSync, statfsSync } from 'node:fs';
 import type { Clock } from '../../base/clock.ts';
 import { readlinkAsync, statfsAsync } from '../../base/disk/async-fs.ts';
 import type { DiskQueue, JobKind } from '../../base/disk/disk-queue.ts';
 import { Loads } from '../../base/disk/waiting-call.ts';
-import { ioError } from '../open-files.ts';
+import { allDone } from '../open-files.ts';
 import type { DiskSpace } from '../private/quota.ts';
 import type { TagIndex } from '../tags/tag-index.ts';
 import type { Eventually } from '../tree.ts';
@@ -21,7 +21,7 @@ import {
   TreeError,
 } from '../tree.ts';
 import type { DiskAcls } from './acl/disk-acls.ts';
-import { type DescriptorCache, fdPath, lstatAt, O_PATH, reopen, staleError, withPathFd } from './descriptors.ts';
+import { type DescriptorCache, fdPath, lstatAt, O_PATH, openPathAt, staleError, statOf } from './descriptors.ts';
 import { DirtyObjects } from './dirty-objects.ts';
 import type { DiskJobs } from './disk-jobs.ts';
 import { type EntryBatch, entryBatch } from './entry-batch.ts';
@@ -62,6 +62,10 @@ interface DiskTreeParts {
   readonly jobs: DiskJobs;
   readonly clock: Clock;
   readonly isOverlay: boolean;
+  /** The sync of a new file or directory covers its name. */
+  readonly logsInOrder: boolean;
+  /** Opening a directory for reading neither waits nor is refused, so one descriptor serves for its syncs too. */
+  readonly readsDirectories: boolean;
   readonly mounted: IsMountPoint | undefined;
   readonly limits: DiskLimits;
 }
@@ -82,6 +86,8 @@ export class DiskReader {
   protected readonly unsynced: DirtyObjects;
   protected readonly descriptors: readonly DescriptorCache[];
   protected readonly isOverlay: boolean;
+  protected readonly logsInOrder: boolean;
+  protected readonly readsDirectories: boolean;
   protected readonly sweepTimer: NodeJS.Timeout;
   protected isClosed = false;
 
@@ -91,22 +97,44 @@ export class DiskReader {
   private readonly withheldBits = new Loads<number>();
   private readonly spaces = new Loads<Space>();
 
-  constructor({ rootFd, numbers, jobs, clock, isOverlay, mounted, limits }: DiskTreeParts) {
+  constructor({
+    rootFd,
+    numbers,
+    jobs,
+    clock,
+    isOverlay,
+    logsInOrder,
+    readsDirectories,
+    mounted,
+    limits,
+  }: DiskTreeParts) {
     const now = () => clock.now();
     this.rootFd = rootFd;
     this.numbers = numbers;
     this.clock = clock;
     this.isOverlay = isOverlay;
+    this.logsInOrder = logsInOrder;
+    this.readsDirectories = readsDirectories;
     this.mounted = mounted;
     this.limits = limits;
     this.jobs = jobs;
     this.stats = new EntryStats(jobs);
     const identify = this.identify.bind(this);
-    this.locator = new Locator({ root: rootFd, numbers, jobs, stats: this.stats, now, identify, isOverlay, mounted });
+    this.locator = new Locator({
+      root: rootFd,
+      numbers,
+      jobs,
+      stats: this.stats,
+      now,
+      identify,
+      isOverlay,
+      directoryAccess: readsDirectories ? constants.O_RDONLY : O_PATH,
+      mounted,
+    });
     this.files = new OpenDiskFiles(this.locator, jobs, !isOverlay);
     this.listings = new ListingCache(now, jobs);
     this.tagged = new TagIndexes(now, jobs);
-    this.recentInodes = new RecentInodes(now, (fd) => jobs.close(fd));
+    this.recentInodes = new RecentInodes(now, jobs);
     this.unsynced = new DirtyObjects(jobs, rootFd);
     this.descriptors = [this.locator.directories, this.files.readers, this.files.writers];
     this.sweepTimer = setInterval(() => this.sweep(), sweepIntervalMs).unref();
@@ -176,7 +204,7 @@ export class DiskReader {
     return this.operation(() => {
       const object = this.numbers.get(id);
       this.stats.requireUnchanging(id, itself);
-      const stat = this.statOf(object);
+      const stat = this.statusOf(object);
       return attributesFrom(id, stat, object.times, this.aclOf(id, stat));
     });
   }
@@ -208,11 +236,19 @@ export class DiskReader {
     });
   }
 
-  protected statOf(object: KnownObject): BigIntStats {
-    if (object.kind !== 'directory') return this.find(object).stat;
-    const fd = this.locator.directory(object.id);
-    if (this.jobs.storage === 'indirect') this.stats.preload(object.id, fd, [itself]);
-    return fstatSync(fd, { bigint: true });
+  /** Looks at the disk once for each call. */
+  protected statusOf(object: KnownObject): BigIntStats {
+    const seen = this.locator.seen.ofCall;
+    const stat =
+      seen.get(object.id) ?? (object.kind === 'directory' ? this.statDirectory(object.id) : this.find(object).stat);
+    seen.set(object.id, stat);
+    return stat;
+  }
+
+  private statDirectory(id: ObjectId): BigIntStats {
+    const fd = this.locator.directory(id);
+    if (this.jobs.storage === 'indirect') this.stats.preload(id, fd, [itself]);
+    return statOf(fd);
   }
 
   protected find(object: KnownObject): LocatedObject {
@@ -228,13 +264,14 @@ export class DiskReader {
       if (stat === undefined) throw new TreeError('NOENT');
       if (stat.dev !== this.locator.device)
         throw new TreeError('ACCES', `${name} is the mount point of another file system`);
-      return this.identify(directory, fd, name, stat).id;
+      const { id } = this.identify(directory, fd, name, stat);
+      this.locator.seen.ofCall.set(id, stat);
+      return id;
     });
   }
 
-  /** Returns the object for a directory entry, assigning an id if needed. */
-  protected identify(parent: ObjectId, directory: number, name: Name, stat: BigIntStats): KnownObject {
-    const identity = identityOf(stat);
+  /** Returns the object for a directory entry, assigning an id if needed. `opened` is a descriptor of it. */
+  protected identify(parent: ObjectId, directory: number, name: Name, stat: BigIntStats, opened?: number): KnownObject {
     const place = { parent, name };
     const known = this.locator.known(stat);
     if (known !== undefined && known.kind === kindOf(stat)) {
@@ -244,18 +281,21 @@ export class DiskReader {
       return known;
     }
     if (known !== undefined) this.forgetObject(known);
-    if (this.recentInodes.isRecent(stat.birthtimeNs)) this.pinRecent(directory, name, stat);
-    const added = this.numbers.add(identity, kindOf(stat), place);
+    if (this.recentInodes.isRecent(stat.birthtimeNs)) this.pinRecent(directory, name, stat, opened);
+    const added = this.numbers.add(identityOf(stat), kindOf(stat), place);
     this.numbers.journal.syncBeforeReply(added.id);
     return added;
   }
 
-  protected pinRecent(directory: number, name: Name, stat: BigIntStats): void {
-    withPathFd(directory, name, (fd, held) => {
-      if (held.dev !== stat.dev || identityOf(held) !== identityOf(stat))
+  private pinRecent(directory: number, name: Name, stat: BigIntStats, opened: number | undefined): void {
+    const fd = opened ?? openPathAt(directory, name);
+    try {
+      if (fd !== opened && !this.locator.is({ identity: identityOf(stat) }, statOf(fd)))
         throw staleError(`${name} was replaced a moment ago`);
-      this.recentInodes.pin(identityOf(held), reopen(fd, O_PATH));
-    });
+      this.recentInodes.pin(identityOf(stat), fd);
+    } finally {
+      if (fd !== opened) this.jobs.close(fd);
+    }
   }
 
   protected forgetObject(object: KnownObject): void {
@@ -296,14 +336,18 @@ export class DiskReader {
       const { stats, locator } = this;
       stats.requireUnchanging(id, allEntries);
       const fd = locator.directory(id);
-      const listing = this.listings.of(id, fd, fstatSync(fd, { bigint: true }), cookie > 2);
+      const listing = this.listings.of(id, fd, statOf(fd), cookie > 2);
       return entryBatch(listing, cookie, {
         id,
         fd,
         stats,
         device: locator.device,
         isMounted: (name) => this.isMounted(id, name),
-        identify: (name, stat) => this.identify(id, fd, name, stat).id,
+        identify: (name, stat) => {
+          const found = this.identify(id, fd, name, stat).id;
+          locator.seen.ofCall.set(found, stat);
+          return found;
+        },
       });
     });
   }
@@ -313,7 +357,7 @@ export class DiskReader {
     return this.operation(() => {
       this.stats.requireUnchanging(directory, allEntries);
       const fd = this.locator.directory(directory);
-      const stat = fstatSync(fd, { bigint: true });
+      const stat = statOf(fd);
       return how === 'rescan' ? this.tagged.scan(directory, fd, stat) : this.tagged.of(directory, fd, stat);
     });
   }
@@ -358,11 +402,8 @@ export class DiskReader {
     });
   }
 
-  async stable(ids?: readonly ObjectId[]): Promise<void> {
-    await Promise.all([
-      this.unsynced.stable(ids),
-      this.numbers.journal.stable(ids).catch((error: unknown) => Promise.reject(ioError(error))),
-    ]);
+  stable(ids?: readonly ObjectId[]): Promise<void> {
+    return allDone([...this.unsynced.syncs(ids), this.numbers.journal.stable(ids)]);
   }
 
   async close(): Promise<void> {

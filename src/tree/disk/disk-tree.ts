@@ -1,7 +1,7 @@
 // Write operations of a tree backed by a server directory (docs/decisions/disk-tree.md). Read operations are in
 // disk-reader.ts.
 
-import { type BigIntStats, constants, fstatSync } from 'node:fs';
+import { type BigIntStats, constants } from 'node:fs';
 import {
   fsyncAsync,
   linkAsync,
@@ -10,11 +10,11 @@ import {
   unlinkAsync,
   writeFullyAsync,
 } from '../../base/disk/async-fs.ts';
-import { ioError } from '../open-files.ts';
+import { allDone } from '../open-files.ts';
 import { objectBytes } from '../private/quota.ts';
 import { type AttributeChange, type Name, type NewObject, type ObjectId, type Tree, TreeError } from '../tree.ts';
 import { applyChange, createOnDisk } from './create-object.ts';
-import { fdPath, openPathAt, staleError, withPathFd } from './descriptors.ts';
+import { fdPath, openPathAt, staleError, statOf, withPathFd } from './descriptors.ts';
 import { DiskReader } from './disk-reader.ts';
 import { itself } from './entry-stats.ts';
 import type { LocatedObject } from './locator.ts';
@@ -26,29 +26,36 @@ import { minChargedBytes } from './owner-usage.ts';
 /** A directory entry, with a descriptor of its directory. */
 interface OpenEntry extends EntryLocation {
   readonly fd: number;
+  /** The call's findings (`Locator.seen`), which its job keeps true. */
+  readonly seen: Map<ObjectId, BigIntStats | undefined>;
 }
+
+const noGrowth = () => 0;
 
 /** Each change first finds its objects, which may throw `NotReady`, and then runs as one job of the disk. */
 export class DiskTree extends DiskReader implements Tree {
   async write(id: ObjectId, offset: number, bytes: Buffer): Promise<void> {
-    if (!Number.isSafeInteger(offset + bytes.length)) throw new TreeError('FBIG');
+    const end = offset + bytes.length;
+    if (!Number.isSafeInteger(end)) throw new TreeError('FBIG');
     const object = this.numbers.get(id);
-    const job = (fd: number) => {
+    const seen = this.locator.seen.ofCall;
+    const job = async (fd: number) => {
       this.followCopyUp(object, fd);
       this.reserveSpace(fd, offset, bytes.length);
-      return this.withQuota(
-        fd,
-        (stat) => (isOverwrite(stat, offset + bytes.length) ? 0 : bytes.length),
-        () => this.unsynced.writing(object, fd, () => writeFullyAsync(fd, bytes, offset)),
-      );
+      seen.set(id, undefined);
+      const growth = (stat: BigIntStats) => (isOverwrite(stat, end) ? 0 : bytes.length);
+      await this.withQuota(fd, growth, () => writeFullyAsync(fd, bytes, offset));
+      await this.unsynced.written(object, fd);
+      // On NFS, fstat(2) would wait until the data is written.
+      if (this.jobs.storage !== 'indirect') seen.set(id, statOf(fd));
     };
     await this.changing([], () => this.operation(() => this.files.use(object, 'change', job)));
   }
 
   /** Hides entries during a change. On overlayfs it hides all, since a copy-up changes the identity of ancestors. */
   private changing<Result>(entries: readonly EntryLocation[], start: () => Promise<Result>): Promise<Result> {
-    if (!this.isOverlay) return this.stats.hideDuring(entries, start());
-    return this.stats.hideAllDuring(start);
+    if (this.isOverlay) return this.stats.hideAllDuring(start);
+    return entries.length === 0 ? start() : this.stats.hideDuring(entries, start());
   }
 
   /** Throws NOSPC if a write would use reserved space. */
@@ -56,7 +63,7 @@ export class DiskTree extends DiskReader implements Tree {
     try {
       this.limits.freeSpace?.take(length);
     } catch (error) {
-      if (!isOverwrite(fstatSync(fd, { bigint: true }), offset + length)) throw error;
+      if (!isOverwrite(statOf(fd), offset + length)) throw error;
     }
   }
 
@@ -84,21 +91,26 @@ export class DiskTree extends DiskReader implements Tree {
   }
 
   private async createNow(entry: OpenEntry, object: NewObject, change: AttributeChange): Promise<ObjectId> {
-    const { parent, fd, name } = entry;
+    const { parent, fd, name, seen } = entry;
     const { quotas, acls } = this.limits;
     const release = change.uid === undefined ? undefined : quotas?.reserve(change.uid, minChargedBytes);
-    const created = await this.modifyDirectory(entry, { added: name }, async () => {
+    const canSync = object.kind === 'file' || object.kind === 'directory';
+    const create = async () => {
       const made = await createOnDisk(fd, name, object, change, this.clock.now(), acls);
       quotas?.add(made.stat, 1);
       return made;
-    }).finally(release);
+    };
+    const needsSync = !(canSync && this.logsInOrder);
+    const created = await this.modifyDirectory(entry, { added: name }, create, needsSync).finally(release);
     try {
-      const known = this.identify(parent, fd, name, created.stat);
+      const known = this.identify(parent, fd, name, created.stat, created.fd);
       this.numbers.setTimes(known, created.times);
-      if (object.kind === 'file' || object.kind === 'directory')
-        await this.unsynced.changing(known, created.fd, () => {});
-      if (object.kind === 'file') this.files.writers.add(known.id, created.fd);
-      else this.jobs.close(created.fd);
+      seen.set(known.id, created.stat);
+      if (object.kind === 'directory') await this.unsynced.changing(known, created.fd, async () => {});
+      if (object.kind === 'file') {
+        this.unsynced.changed(known, created.fd);
+        this.files.writers.add(known.id, created.fd);
+      } else this.jobs.close(created.fd);
       return known.id;
     } catch (error) {
       this.jobs.close(created.fd);
@@ -108,24 +120,29 @@ export class DiskTree extends DiskReader implements Tree {
 
   async change(id: ObjectId, change: AttributeChange): Promise<void> {
     const object = this.numbers.get(id);
+    const seen = this.locator.seen.ofCall;
     const apply = async (fd: number) => {
-      const times = await this.withQuota(
-        fd,
-        () => 0,
-        () => applyChange(fd, object.kind, change, object.times),
-      );
+      const before = { stat: seen.get(id) ?? statOf(fd), times: object.times };
+      seen.set(id, undefined);
+      const { stat, times } = await this.withQuota(fd, noGrowth, () => applyChange(fd, before, change));
       const now = this.followCopyUp(object, fd);
-      if (change.atime !== undefined || change.mtime !== undefined) this.numbers.setTimes(now, times);
+      // Nobody has chosen the nanoseconds of the current time.
+      const isGiven = typeof change.atime === 'object' || typeof change.mtime === 'object';
+      if (times !== before.times) this.numbers.setTimes(now, times, isGiven);
+      seen.set(id, stat);
     };
-    await this.changing([{ parent: id, name: itself }], () =>
-      this.withDescriptor(id, 'change', (fd) => this.unsynced.changing(object, fd, () => apply(fd))),
-    );
+    await this.changing([{ parent: id, name: itself }], () => {
+      const open = object.kind === 'file' ? this.operation(() => this.files.cached(object)) : undefined;
+      if (open === undefined)
+        return this.withDescriptor(id, 'change', (fd) => this.unsynced.changing(object, fd, () => apply(fd)));
+      return this.jobs.run('change', [open], () => apply(open).then(() => this.unsynced.changed(object, open)));
+    });
   }
 
   private openEntry(parent: ObjectId, name: Name): OpenEntry {
     const fd = this.locator.directory(parent);
     checkName(name);
-    return { parent, fd, name };
+    return { parent, fd, name, seen: this.locator.seen.ofCall };
   }
 
   private changeEntries<Result>(entries: readonly OpenEntry[], job: () => Promise<Result>): Promise<Result> {
@@ -135,14 +152,20 @@ export class DiskTree extends DiskReader implements Tree {
 
   /** Runs `act` and updates the cached state of the entry's directory. */
   private async modifyDirectory<Result>(
-    { parent, fd }: OpenEntry,
+    { parent, fd, seen }: OpenEntry,
     change: { readonly added?: Name; readonly removed?: Name },
     act: () => Promise<Result>,
+    needsSync = true,
   ): Promise<Result> {
-    const isCurrent = this.tagged.isCurrent(parent, () => fstatSync(fd, { bigint: true }));
-    const result = await this.unsynced.changing(this.numbers.get(parent), fd, act);
-    if (isCurrent) this.tagged.changed(parent, fstatSync(fd, { bigint: true }), change);
+    const directory = this.numbers.get(parent);
+    const isCurrent = this.tagged.isCurrent(parent, () => statOf(fd));
+    seen.set(parent, undefined);
+    const result = await (needsSync && !this.readsDirectories ? this.unsynced.changing(directory, fd, act) : act());
+    if (needsSync && this.readsDirectories) this.unsynced.changed(directory, fd);
     if (change.removed !== undefined) this.stats.forget(parent, change.removed);
+    const stat = isCurrent || this.jobs.storage !== 'indirect' ? statOf(fd) : undefined;
+    if (isCurrent && stat !== undefined) this.tagged.changed(parent, stat, change);
+    seen.set(parent, stat);
     if (this.isOverlay) this.followCopyUp(this.numbers.get(parent), fd);
     return result;
   }
@@ -153,7 +176,7 @@ export class DiskTree extends DiskReader implements Tree {
    */
   private followCopyUp(object: KnownObject, fd: number): KnownObject {
     if (!this.isOverlay) return object;
-    const stat = fstatSync(fd, { bigint: true });
+    const stat = statOf(fd);
     if (this.locator.is(object, stat)) return object;
     if (inodeIn(object.identity) !== stat.ino.toString())
       throw staleError(`object ${object.id} was replaced a moment ago`);
@@ -184,14 +207,15 @@ export class DiskTree extends DiskReader implements Tree {
   }
 
   private async linkNow({ object, directory, place }: LocatedObject, entry: OpenEntry): Promise<void> {
-    const { parent, fd, name } = entry;
+    const { parent, fd, name, seen } = entry;
+    seen.delete(object.id);
     await this.modifyDirectory(entry, { added: name }, () =>
       linkAsync(fdPath(directory, place.name), fdPath(fd, name)),
     );
     const held = openPathAt(fd, name);
     try {
       const now = this.followCopyUp(this.numbers.get(object.id), held);
-      const stat = fstatSync(held, { bigint: true });
+      const stat = statOf(held);
       if (!this.locator.is(now, stat)) {
         await unlinkAsync(fdPath(fd, name));
         throw staleError(`object ${object.id} was replaced a moment ago`);
@@ -220,7 +244,7 @@ export class DiskTree extends DiskReader implements Tree {
         await this.modifyDirectory(entry, { removed: name }, () =>
           isDirectory ? rmdirAsync(path).catch(throwNotEmpty) : unlinkAsync(path),
         );
-        return { freed: this.jobs.closing(() => this.onUnlinked(directory, name, stat)) };
+        return { freed: this.jobs.closing(() => this.onUnlinked(entry, stat)) };
       });
     });
     // The file's space is free only when its descriptors are closed, and the next call may need it.
@@ -234,11 +258,12 @@ export class DiskTree extends DiskReader implements Tree {
   }
 
   /** `stat` is from before the unlink. */
-  private onUnlinked(parent: ObjectId, name: Name, stat: BigIntStats): void {
+  private onUnlinked({ parent, name, seen }: OpenEntry, stat: BigIntStats): void {
     const wasLast = stat.nlink <= 1n || stat.isDirectory();
     if (wasLast) this.limits.quotas?.add(stat, -1);
     const object = stat.dev === this.locator.device ? this.locator.known(stat) : undefined;
     if (object === undefined) return;
+    seen.delete(object.id);
     if (wasLast) this.forgetObject(object);
     else this.numbers.removeLocation(object, { parent, name });
     this.closeEvicted();
@@ -253,10 +278,12 @@ export class DiskTree extends DiskReader implements Tree {
       if (replaced?.ino === stat.ino && replaced.dev === stat.dev) return undefined;
       const act = () => renameAsync(fdPath(source.fd, name), fdPath(target.fd, newName)).catch(throwNotEmpty);
       return this.changeEntries([source, target], async () => {
-        await this.modifyDirectory(target, { added: newName }, () =>
-          this.modifyDirectory(source, { removed: name }, act),
-        );
-        const freed = replaced && this.jobs.closing(() => this.onUnlinked(to, newName, replaced));
+        await (from === to
+          ? this.modifyDirectory(target, { added: newName, removed: name }, act)
+          : this.modifyDirectory(target, { added: newName }, () =>
+              this.modifyDirectory(source, { removed: name }, act),
+            ));
+        const freed = replaced && this.jobs.closing(() => this.onUnlinked(target, replaced));
         this.onRenamed(source, target, stat);
         return { freed };
       });
@@ -264,25 +291,22 @@ export class DiskTree extends DiskReader implements Tree {
     await renamed?.freed;
   }
 
-  private onRenamed(source: EntryLocation, { parent, fd, name }: OpenEntry, before: BigIntStats): void {
+  private onRenamed(source: EntryLocation, { parent, fd, name, seen }: OpenEntry, before: BigIntStats): void {
     const object = this.locator.known(before);
     if (object === undefined) return;
-    this.numbers.removeLocation(object, source);
-    withPathFd(fd, name, (held, after) => {
-      if (after.ino !== before.ino) return; // already replaced by another process
-      this.numbers.addLocation(this.followCopyUp(object, held), { parent, name }, Number(after.nlink));
-    });
+    seen.delete(object.id);
+    // Another process may have replaced the object already.
+    const follow = (held: number, { ino }: BigIntStats) =>
+      ino === before.ino ? this.followCopyUp(object, held) : object;
+    const now = this.isOverlay ? withPathFd(fd, name, follow) : object;
+    this.numbers.moveLocation(now, source, { parent, name }, Number(before.nlink));
   }
 
   async commit(id: ObjectId): Promise<void> {
     const { journal } = this.numbers;
-    await Promise.all([
-      this.operation(() => this.unsynced.commit(id) ?? this.syncUnchanged(id)),
-      // A copy-up gives an old id a new identity.
-      (this.isOverlay ? journal.stable([id]) : journal.numbered(id))?.catch((error: unknown) =>
-        Promise.reject(ioError(error)),
-      ),
-    ]);
+    const syncs = this.operation(() => (this.unsynced.has(id) ? this.unsynced.syncs([id]) : [this.syncUnchanged(id)]));
+    // A copy-up gives an old id a new identity.
+    await allDone([...syncs, this.isOverlay ? journal.stable([id]) : journal.numbered(id)]);
   }
 
   /** Syncs what an earlier process may have written. */

@@ -70,13 +70,13 @@ export class IdJournal {
     return this.pending.length >= maxPendingEntries;
   }
 
-  record(id: ObjectId, entry: Entry): void {
+  record(id: ObjectId, entry: Entry, isPromised = true): void {
     const isHint = 'places' in entry || 'times' in entry || 'gone' in entry;
     if (isHint && this.isOverflowing) return;
     this.pending.push(entry);
     // The handle of a removed object is stale with or without its entry.
     if ('gone' in entry) this.unsynced.delete(id);
-    else this.unsynced.add(id);
+    else if (isPromised) this.unsynced.add(id);
   }
 
   /** Delays the current call's reply until a handle of `id` would survive a power cut. Reading goes on if that fails. */
@@ -109,10 +109,10 @@ export class IdJournal {
    * Resolves once the entries of these objects, or else all, are on disk. On a full disk some may stay in memory, since
    * removing files must still work.
    */
-  stable(ids?: readonly ObjectId[]): Promise<void> {
+  stable(ids?: readonly ObjectId[]): Promise<void> | undefined {
     const isNeeded =
       ids === undefined || this.journal.isLost || ids.some((id) => this.unsynced.has(id) || this.syncing.has(id));
-    return isNeeded ? this.syncs.run() : Promise.resolve();
+    return isNeeded ? this.syncs.run() : undefined;
   }
 
   async close(): Promise<void> {

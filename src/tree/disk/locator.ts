@@ -1,10 +1,10 @@
 // Locates a disk tree object by id, even after another process has moved it.
 
-import { type BigIntStats, closeSync, constants, fstatSync, openSync, readlinkSync } from 'node:fs';
-import { currentAttempt } from '../../base/disk/waiting-call.ts';
+import { type BigIntStats, closeSync, constants, openSync, readlinkSync } from 'node:fs';
+import { Findings } from '../../base/disk/waiting-call.ts';
 import { hasCode, systemCode } from '../../base/errors.ts';
 import { type Name, type ObjectId, TreeError } from '../tree.ts';
-import { DescriptorCache, fdPath, O_PATH, openDirectoryAt, openPathAt, staleError } from './descriptors.ts';
+import { DescriptorCache, fdPath, O_PATH, openDirectoryAt, openPathAt, staleError, statOf } from './descriptors.ts';
 import type { DiskJobs } from './disk-jobs.ts';
 import type { EntryStats } from './entry-stats.ts';
 import { LostObjects } from './lost-objects.ts';
@@ -39,6 +39,8 @@ interface LocatorOptions {
   readonly now: () => number;
   readonly identify: Identify;
   readonly isOverlay: boolean;
+  /** O_PATH or O_RDONLY. */
+  readonly directoryAccess: number;
   readonly mounted: IsMountPoint | undefined;
 }
 
@@ -48,21 +50,23 @@ export class Locator {
   readonly device: bigint;
   readonly directories: DescriptorCache;
   readonly lost: LostObjects;
+  /** The objects that a call has found to be in the tree, with their status unless that has changed since. */
+  readonly seen = new Findings<BigIntStats | undefined>();
+  private readonly directoryAccess: number;
   private readonly numbers: ObjectNumbers;
   private readonly stats: EntryStats;
   private readonly identify: Identify;
   private rootPath: string | undefined;
-  /** The directory that was last found to be in the tree, and the attempt that found it. */
-  private checked: { readonly id: ObjectId; readonly attempt: number } | undefined;
   private readonly isOverlay: boolean;
   private readonly mounted: IsMountPoint | undefined;
 
-  constructor({ root, numbers, jobs, stats, now, identify, isOverlay, mounted }: LocatorOptions) {
+  constructor({ root, numbers, jobs, stats, now, identify, isOverlay, directoryAccess, mounted }: LocatorOptions) {
+    this.directoryAccess = directoryAccess;
     this.isOverlay = isOverlay;
     this.mounted = mounted;
     this.root = root;
     this.identify = identify;
-    this.device = fstatSync(root, { bigint: true }).dev;
+    this.device = statOf(root).dev;
     this.numbers = numbers;
     this.stats = stats;
     this.directories = new DescriptorCache(maxOpenDirectories, (fd) => jobs.close(fd));
@@ -118,11 +122,11 @@ export class Locator {
   }
 
   private isBelowRoot(start: number): boolean {
-    const root = fstatSync(this.root, { bigint: true });
+    const root = statOf(this.root);
     let fd = openSync(fdPath(start, '..'), pathFlags);
     try {
       for (let depth = 0; depth < maxDepth; depth += 1) {
-        const stat = fstatSync(fd, { bigint: true });
+        const stat = statOf(fd);
         if (stat.dev === root.dev && stat.ino === root.ino) return true;
         const above = openSync(fdPath(fd, '..'), pathFlags);
         closeSync(fd);
@@ -154,10 +158,10 @@ export class Locator {
   private openDirectory(id: ObjectId): number | undefined {
     const fd = this.directories.get(id);
     if (fd === undefined) return undefined;
-    const attempt = currentAttempt();
-    if (this.checked?.id === id && this.checked.attempt === attempt) return fd;
+    const seen = this.seen.ofCall;
+    if (seen.has(id)) return fd;
     if (withTreeErrors(() => this.isInside(fd))) {
-      this.checked = attempt === undefined ? undefined : { id, attempt };
+      seen.set(id, undefined);
       return fd;
     }
     this.directories.forget(id);
@@ -191,12 +195,12 @@ export class Locator {
     let fd: number;
     try {
       this.stats.stat(parent, above, name);
-      fd = openDirectoryAt(above, name);
+      fd = openDirectoryAt(above, name, this.directoryAccess);
     } catch (error) {
       if (hasCode(error, ['ENOENT', 'ENOTDIR', 'ELOOP', 'ESTALE', 'STALE'])) return undefined;
       throw error;
     }
-    if (this.is(object, fstatSync(fd, { bigint: true }))) return fd;
+    if (this.is(object, statOf(fd))) return fd;
     closeSync(fd);
     return undefined;
   }
@@ -225,8 +229,7 @@ export class Locator {
   openPath({ object, directory, place }: LocatedObject): number {
     const fd = openPathAt(directory, place.name);
     try {
-      if (!this.is(object, fstatSync(fd, { bigint: true })))
-        throw staleError(`object ${object.id} was replaced a moment ago`);
+      if (!this.is(object, statOf(fd))) throw staleError(`object ${object.id} was replaced a moment ago`);
       return fd;
     } catch (error) {
       closeSync(fd);
@@ -308,6 +311,6 @@ const pathFlags = O_PATH | constants.O_DIRECTORY;
 
 /** The kernel appends ` (deleted)` to a removed directory's path, but a real name can end that way too. */
 function directoryExists(fd: number): boolean {
-  const stat = fstatSync(fd, { bigint: true });
+  const stat = statOf(fd);
   return stat.isDirectory() && stat.nlink > 0n;
 }

@@ -137,6 +137,13 @@ export class ObjectNumbers {
     this.setPlaces(object, isHardLinked ? [place, ...object.places].slice(0, maxLocations) : [place]);
   }
 
+  /** Records a rename in one entry. */
+  moveLocation(object: KnownObject, from: EntryLocation, to: EntryLocation, links: number): void {
+    const others = links > 1 && object.kind !== 'directory' ? object.places : [];
+    const kept = others.filter((known) => !samePlace(known, from) && !samePlace(known, to));
+    this.setPlaces(object, [to, ...kept].slice(0, maxLocations));
+  }
+
   removeLocation(object: KnownObject, place: EntryLocation): void {
     const places = object.places.filter((known) => !samePlace(known, place));
     if (places.length < object.places.length) this.setPlaces(object, places);
@@ -148,11 +155,12 @@ export class ObjectNumbers {
     this.journal.record(object.id, { places: [object.id, places.map(({ parent, name }) => [parent, name])] });
   }
 
-  setTimes(object: KnownObject, times: ExactTimes | undefined): void {
+  /** No reply waits for the entry unless `isPromised`; a crash then rounds the times to microseconds. */
+  setTimes(object: KnownObject, times: ExactTimes | undefined, isPromised = true): void {
     if (times === undefined && object.times === undefined) return;
     object.times = times;
     this.state.update(object.id, { times });
-    this.journal.record(object.id, { times: [object.id, ...serializeTimes(times)] });
+    this.journal.record(object.id, { times: [object.id, ...serializeTimes(times)] }, isPromised);
   }
 
   /** Call after an overlayfs copy-up. */

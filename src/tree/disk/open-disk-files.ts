@@ -43,7 +43,7 @@ export class OpenDiskFiles {
     if (storage === 'indirect') return this.use(object, 'read', (fd) => readFullyAsync(fd, target, offset));
     // The first read after a change updates the access time, which can wait for the disk.
     const rangeOf = (fd: number) => `${object.id} ${offset} ${target.length} ${fstatSync(fd).ctimeMs}`;
-    const open = this.cachedFd(object, this.writers) ?? this.cachedFd(object, this.readers);
+    const open = this.cached(object);
     if (open !== undefined) {
       if (storage === 'memory') return readFully(open, target, offset);
       const range = rangeOf(open);
@@ -61,7 +61,7 @@ export class OpenDiskFiles {
   use<Result>(object: KnownObject, kind: JobKind, job: (fd: number) => Promise<Result>): Promise<Result> {
     const { jobs, locator } = this;
     const isWriter = kind === 'change';
-    const open = this.cachedFd(object, this.writers) ?? (isWriter ? undefined : this.cachedFd(object, this.readers));
+    const open = isWriter ? this.cachedFd(object, this.writers) : this.cached(object);
     if (open !== undefined) return jobs.run(kind, [open], () => job(open));
     if (object.kind !== 'file') throw new TreeError(object.kind === 'directory' ? 'ISDIR' : 'INVAL');
     const pathFd = locator.openPath(locator.find(object));
@@ -79,9 +79,14 @@ export class OpenDiskFiles {
   }
 
   /** Returns a cached descriptor, after checking that its file is still in the tree. */
+  cached(object: KnownObject): number | undefined {
+    return this.cachedFd(object, this.writers) ?? this.cachedFd(object, this.readers);
+  }
+
   private cachedFd(object: KnownObject, files: DescriptorCache): number | undefined {
     const fd = files.get(object.id);
     if (fd === undefined) return undefined;
+    if (this.locator.seen.ofCall.has(object.id)) return fd;
     if (Array.isArray(withTreeErrors(() => this.locator.path(fd)))) return fd;
     try {
       this.locator.find(object, fd);

@@ -4,6 +4,7 @@ import { closeSync, constants, fstatSync, openSync, readFileSync, statfsSync } f
 import process from 'node:process';
 import type { Clock } from '../../base/clock.ts';
 import { diskOf } from '../../base/disk/disk-queue.ts';
+import { logsInOrder } from '../../base/disk/ordered-log.ts';
 import { errorMessage, FarmError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { runToCompletion, type Steps } from '../../base/steps.ts';
@@ -128,6 +129,8 @@ export function* openingDiskTree(options: DiskTreeOptions): Steps<DiskTree> {
       jobs,
       clock,
       isOverlay: type === overlayMagic,
+      logsInOrder: logsInOrder(type),
+      readsDirectories: jobs.storage !== 'indirect' && canServeAllUsers(),
       mounted,
       limits: { freeSpace, quotas, acls },
     });

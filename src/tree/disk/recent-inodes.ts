@@ -1,3 +1,5 @@
+// Holds new objects open for a clock tick, so that no other gets the same inode number and birth time.
+import type { DiskJobs } from './disk-jobs.ts';
 import type { Identity } from './object.ts';
 
 /** Twice the coarsest birth time granularity (10 ms at CONFIG_HZ=100). */
@@ -16,15 +18,11 @@ interface PinnedInode {
 export class RecentInodes {
   private pinned: PinnedInode[] = [];
   private readonly now: () => number;
-  private readonly closeFd: (fd: number) => void;
+  private readonly jobs: DiskJobs;
 
-  constructor(now: () => number, closeFd: (fd: number) => void) {
-    this.closeFd = closeFd;
+  constructor(now: () => number, jobs: DiskJobs) {
+    this.jobs = jobs;
     this.now = now;
-  }
-
-  get size(): number {
-    return this.pinned.length;
   }
 
   /**
@@ -36,31 +34,31 @@ export class RecentInodes {
     return age < pinMs && age > -pinMs;
   }
 
-  /** Takes ownership of `fd`. */
   pin(identity: Identity, fd: number): void {
     if (this.pinned.length >= maxPinned) this.release(this.now());
     if (this.pinned.length >= maxPinned) {
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, pinMs);
       this.release(Number.POSITIVE_INFINITY);
     }
+    this.jobs.hold(fd);
     this.pinned.push({ identity, fd, until: this.now() + pinMs });
   }
 
-  /** Closes the descriptors whose pins have expired. */
+  /** Releases the descriptors whose pins have expired. */
   release(now: number = this.now()): void {
     const [first] = this.pinned;
     if (first === undefined || first.until > now) return;
     const old = this.pinned.filter(({ until }) => until <= now);
     this.pinned = this.pinned.filter(({ until }) => until > now);
-    for (const { fd } of old) this.closeFd(fd);
+    for (const { fd } of old) this.jobs.release(fd);
   }
 
-  /** Closes a removed object's descriptor, to free its disk space. */
+  /** Releases a removed object's descriptor, to free its disk space. */
   unpin(identity: Identity): void {
     const pinned = this.pinned.filter((entry) => entry.identity === identity);
     if (pinned.length === 0) return;
     this.pinned = this.pinned.filter((entry) => entry.identity !== identity);
-    for (const { fd } of pinned) this.closeFd(fd);
+    for (const { fd } of pinned) this.jobs.release(fd);
   }
 
   close(): void {

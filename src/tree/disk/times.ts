@@ -1,37 +1,43 @@
 // Emulates nanosecond file times, since Node truncates them to microseconds (uv_fs_utime, libuv 1.x).
 
-import { type BigIntStats, fstatSync } from 'node:fs';
+import type { BigIntStats } from 'node:fs';
 import { utimesAsync } from '../../base/disk/async-fs.ts';
 import { toNanoseconds } from '../timestamp.ts';
-import type { AttributeChange, Timestamp } from '../tree.ts';
-import { fdPath } from './descriptors.ts';
+import type { AttributeChange } from '../tree.ts';
+import { fdPath, statOf } from './descriptors.ts';
 import { type ExactTime, type ExactTimes, exactTimeOf } from './object.ts';
 
+/** An object's status after a change, and the exact times to report while those on disk stay as they are. */
+export interface ChangedObject {
+  readonly stat: BigIntStats;
+  readonly times: ExactTimes | undefined;
+}
+
 /**
- * Sets the times of `fd`, which may be a symlink. Returns the exact times, to be reported while the on-disk ones are
- * unchanged. `now` uses the file system's clock, read from the ctime after a no-op update.
+ * Sets the times of `fd`, which may be a symlink. `now` uses the file system's clock, read from the ctime; unless
+ * `isCtimeNow`, that takes an update that changes nothing else.
  */
 export async function setTimes(
   fd: number,
-  before: BigIntStats,
   known: ExactTimes | undefined,
   change: Pick<AttributeChange, 'atime' | 'mtime'>,
-): Promise<ExactTimes | undefined> {
-  const oldAtime = exactTimeOf(before.atimeNs, known?.atime);
-  const oldMtime = exactTimeOf(before.mtimeNs, known?.mtime);
+  isCtimeNow: boolean,
+): Promise<ChangedObject> {
+  let before: BigIntStats | undefined;
+  const current = () => (before ??= statOf(fd));
+  const old = (time: 'atime' | 'mtime') => exactTimeOf(current()[`${time}Ns`], known?.[time]);
   let now = 0n;
   if (change.atime === 'now' || change.mtime === 'now') {
-    await utimesAsync(fdPath(fd), secondsText(oldAtime), secondsText(oldMtime));
-    now = fstatSync(fd, { bigint: true }).ctimeNs;
+    if (!isCtimeNow) await utimesAsync(fdPath(fd), secondsText(old('atime')), secondsText(old('mtime')));
+    now = (isCtimeNow ? current() : statOf(fd)).ctimeNs;
   }
-  const wanted = (time: Timestamp | 'now' | undefined, old: bigint) =>
-    time === undefined ? old : time === 'now' ? now : toNanoseconds(time);
-  const atime = wanted(change.atime, oldAtime);
-  const mtime = wanted(change.mtime, oldMtime);
+  const wanted = (time: 'atime' | 'mtime', given = change[time]) =>
+    given === undefined ? old(time) : given === 'now' ? now : toNanoseconds(given);
+  const [atime, mtime] = [wanted('atime'), wanted('mtime')];
   await utimesAsync(fdPath(fd), secondsText(atime), secondsText(mtime));
-  const after = fstatSync(fd, { bigint: true });
-  const times = { atime: remainder(after.atimeNs, atime), mtime: remainder(after.mtimeNs, mtime) };
-  return times.atime === undefined && times.mtime === undefined ? undefined : times;
+  const stat = statOf(fd);
+  const times = { atime: remainder(stat.atimeNs, atime), mtime: remainder(stat.mtimeNs, mtime) };
+  return { stat, times: times.atime === undefined && times.mtime === undefined ? undefined : times };
 }
 
 /** Precision of utimes(2) in Node, in nanoseconds. */

@@ -5,13 +5,13 @@ import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { systemClock as clock } from '../../../src/base/clock.ts';
+import * as asyncFs from '../../../src/base/disk/async-fs.ts';
 import { DiskQueue } from '../../../src/base/disk/disk-queue.ts';
 import { RecentlyUsed } from '../../../src/base/disk/recently-used.ts';
 import { silentLog } from '../../../src/base/log.ts';
 import { runToCompletion } from '../../../src/base/steps.ts';
 import { CompletedCalls } from '../../../src/protocols/nfs/completed-calls.ts';
 import { statusNumbers as nfs } from '../../../src/protocols/nfs/status.ts';
-import { DirtyObjects } from '../../../src/tree/disk/dirty-objects.ts';
 import { openDiskTree } from '../../../src/tree/disk/open-disk-tree.ts';
 import { taggedDiskTree } from '../../../src/tree/disk/tagged-disk-tree.ts';
 import { OpenFiles } from '../../../src/tree/open-files.ts';
@@ -123,10 +123,12 @@ function disturbDisks(random: Random): void {
       requester,
     );
   });
-  const { changing } = DirtyObjects.prototype;
-  vi.spyOn(DirtyObjects.prototype, 'changing').mockImplementation(function (this: DirtyObjects, ...args) {
-    return changing.apply(this, args).finally(() => pause(random));
-  });
+  // A change takes several system calls, between which others must not see it.
+  for (const name of ['linkAsync', 'mkdirAsync', 'renameAsync', 'rmdirAsync', 'unlinkAsync', 'chownAsync'] as const) {
+    const call: (...args: never[]) => Promise<unknown> = { ...asyncFs }[name];
+    vi.spyOn(asyncFs, name).mockImplementation(((...args: never[]) =>
+      call(...args).finally(() => pause(random))) as never);
+  }
   vi.spyOn(RecentlyUsed.prototype, 'has').mockImplementation(() => random() < 0.8);
 }
 
