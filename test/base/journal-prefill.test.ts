@@ -105,3 +105,28 @@ test('a backup holds the lines that are there, and not the room for later ones',
   expect(readdirSync(join(heldDirectory(farm), 'private/n1'))).toEqual([`journal.${journal.size}`]);
   await journal.close();
 });
+
+test('a compaction that starts while the zeros are written keeps their line', async () => {
+  const path = join(newDirectory(), 'journal');
+  const journal = open(path);
+  const state: string[] = [];
+  let isSnapshotTaken = false;
+  function* snapshot() {
+    yield* [...state];
+    isSnapshotTaken = true;
+  }
+  let compacted: Promise<boolean> | undefined;
+  const { writeFullyAsync } = asyncFs;
+  vi.spyOn(asyncFs, 'writeFullyAsync').mockImplementation(async (fd, bytes, offset) => {
+    if (bytes[0] === 0) {
+      compacted = journal.compactIncrementally(snapshot());
+      await vi.waitUntil(() => isSnapshotTaken);
+    }
+    await writeFullyAsync(fd, bytes, offset);
+  });
+  await journal.appendAsync([first]);
+  state.push(first);
+  expect(await compacted).toBe(true);
+  await journal.close();
+  expect([...readJournal(path)].length).toBe(1);
+});

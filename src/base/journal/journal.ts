@@ -190,10 +190,11 @@ export class Journal<Entry> {
         await ftruncateAsync(this.fd, this.size);
         throw error;
       }
+      await this.prefill?.after(this.fd, this.size + bytes.length);
+      // No wait may follow: a compaction that began during it would find the entries neither here nor with the caller.
       this.successor?.later.push(lines);
       this.size += bytes.length;
       this.dirty = true;
-      await this.prefill?.after(this.fd, this.size);
       return bytes.length;
     });
   }
