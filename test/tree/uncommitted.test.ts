@@ -3,6 +3,7 @@ import { existsSync, mkdtempSync, readdirSync, readlinkSync, symlinkSync, writeF
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import * as asyncFs from '../../src/base/disk/async-fs.ts';
 import { Journal } from '../../src/base/journal/journal.ts';
 import { OpenFiles } from '../../src/tree/open-files.ts';
 import { Contents } from '../../src/tree/private/contents.ts';
@@ -26,6 +27,20 @@ test('a shared file whose sync fails before its COMMIT gets another verifier', a
   const committed = await client.commit(file);
   expect(committed.status).toBe(0);
   expect(committed.verifier).not.toEqual(verifier);
+});
+
+test('on NFS, a write that takes the error of earlier ones changes the verifier', async () => {
+  const { tree, end } = openDiskFixture();
+  onTestFinished(end);
+  Object.assign(Reflect.get(tree, 'jobs'), { storage: 'indirect' });
+  const { client, root } = nfsFixture(tree);
+  const file = (await client.create(root, 'f', { mode: 0o644 })).handle!;
+  const { verifier } = await client.write(file, 0, Buffer.from('x'));
+  const full = Object.assign(new Error('no space left'), { code: 'ENOSPC', errno: -28, syscall: 'write' });
+  const failing = vi.spyOn(asyncFs, 'writeFullyAsync').mockRejectedValueOnce(full);
+  onTestFinished(() => failing.mockRestore());
+  expect((await client.write(file, 1, Buffer.from('y'))).status).toBe(28);
+  expect((await client.commit(file)).verifier).not.toEqual(verifier);
 });
 
 test.each(['is displaced', 'is closed with its tree'])(

@@ -39,12 +39,17 @@ export class DiskTree extends DiskReader implements Tree {
     if (!Number.isSafeInteger(end)) throw new TreeError('FBIG');
     const object = this.numbers.get(id);
     const seen = this.locator.seen.ofCall;
+    const failed = (error: unknown) => {
+      // On NFS, write(2) can return the error of earlier writes, which the sync of this descriptor then lacks.
+      if (this.jobs.storage === 'indirect' && !this.isOverlay && this.unsynced.has(id)) this.queue.losses += 1;
+      throw error;
+    };
     const job = async (fd: number) => {
       this.followCopyUp(object, fd);
       this.reserveSpace(fd, offset, bytes.length);
       seen.set(id, undefined);
       const growth = (stat: BigIntStats) => (isOverwrite(stat, end) ? 0 : bytes.length);
-      await this.withQuota(fd, growth, () => writeFullyAsync(fd, bytes, offset));
+      await this.withQuota(fd, growth, () => writeFullyAsync(fd, bytes, offset).catch(failed));
       await this.unsynced.written(object, fd);
       // On NFS, fstat(2) would wait until the data is written.
       if (this.jobs.storage !== 'indirect') seen.set(id, statOf(fd));
