@@ -5,7 +5,7 @@ import process from 'node:process';
 import type { Clock } from '../../base/clock.ts';
 import { diskOf } from '../../base/disk/disk-queue.ts';
 import { logsInOrder } from '../../base/disk/ordered-log.ts';
-import { errorMessage, FarmError } from '../../base/errors.ts';
+import { errorMessage, FarmError, unlessError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { runToCompletion, type Steps } from '../../base/steps.ts';
 import { DiskSpace } from '../private/quota.ts';
@@ -61,6 +61,15 @@ function hasFileCapabilities(): boolean {
   const [, effective = '0'] = /^CapEff:\s*([0-9a-f]+)$/m.exec(readFileSync('/proc/self/status', 'latin1')) ?? [];
   const capabilities = BigInt(`0x${effective}`);
   return requiredCapabilities.every((bit) => ((capabilities >> BigInt(bit)) & 1n) === 1n);
+}
+
+/** Even root may lack the capabilities, and in a user namespace they cover only the mapped owners (user_namespaces(7)). */
+function overridesAllModes(): boolean {
+  const mapsAll = (file: string) => {
+    const map = unlessError(['ENOENT'], () => readFileSync(`/proc/self/${file}`, 'latin1'));
+    return map === undefined || /^\s*0\s+0\s+4294967295\s*$/.test(map);
+  };
+  return hasFileCapabilities() && mapsAll('uid_map') && mapsAll('gid_map');
 }
 
 /** Whether this process can access and create any user's files. */
@@ -130,7 +139,7 @@ export function* openingDiskTree(options: DiskTreeOptions): Steps<DiskTree> {
       clock,
       isOverlay: type === overlayMagic,
       logsInOrder: logsInOrder(type),
-      readsDirectories: jobs.storage !== 'indirect' && canServeAllUsers(),
+      readsDirectories: jobs.storage !== 'indirect' && overridesAllModes(),
       mounted,
       limits: { freeSpace, quotas, acls },
     });
