@@ -15,6 +15,11 @@ interface PinnedInode {
   readonly until: number;
 }
 
+/** A pin also ends if the clock is set back, since a file that is open for writing cannot be executed. */
+function isCurrent({ until }: PinnedInode, now: number): boolean {
+  return until > now && until <= now + 2 * pinMs;
+}
+
 export class RecentInodes {
   private pinned: PinnedInode[] = [];
   private readonly now: () => number;
@@ -47,9 +52,9 @@ export class RecentInodes {
   /** Releases the descriptors whose pins have expired. */
   release(now: number = this.now()): void {
     const [first] = this.pinned;
-    if (first === undefined || first.until > now) return;
-    const old = this.pinned.filter(({ until }) => until <= now);
-    this.pinned = this.pinned.filter(({ until }) => until > now);
+    if (first === undefined || isCurrent(first, now)) return;
+    const old = this.pinned.filter((pin) => !isCurrent(pin, now));
+    this.pinned = this.pinned.filter((pin) => isCurrent(pin, now));
     for (const { fd } of old) this.jobs.release(fd);
   }
 
