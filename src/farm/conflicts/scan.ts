@@ -8,7 +8,7 @@ import { LiveFarm, type LiveFarmOptions } from '../published/live.ts';
 import { privateTrees } from '../roots/private-directories.ts';
 import { foldConflicts, summarize, unfoldConflicts } from './fold.ts';
 import type { ScanDetails, ScanHead } from './record.ts';
-import { journalStamp, nodeOfStamp, treesDirectory } from './stamps.ts';
+import { nodeOfStamp, stampBeforeScan, treesDirectory } from './stamps.ts';
 import { treeConflicts } from './tree-conflicts.ts';
 
 export type ScanSources = Pick<LiveFarmOptions, 'directory' | 'builtinOverlays' | 'programFiles' | 'accounts'>;
@@ -31,7 +31,7 @@ export function scanTrees(
   const unchecked = (earlier?.unchecked ?? []).filter(({ node }) => !due.has(node));
   const watched = (earlier?.watched ?? []).filter((stamp) => !due.has(nodeOfStamp(stamp)));
   for (const node of farm.nodes.filter(({ name }) => due.has(name))) {
-    const stamp = journalStamp(treesDirectory(directory), node.name);
+    const stamp = stampBeforeScan(treesDirectory(directory), node.name);
     try {
       const isCurrent = lastVersion(privateDirectory(directory, node.name)) === images.current(node.profile.image);
       const conflicts = treeConflicts(farm, node, images);

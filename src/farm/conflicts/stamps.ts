@@ -4,6 +4,7 @@ import { readdirSync, readlinkSync, type Stats, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemCode, unlessError } from '../../base/errors.ts';
 import { listDirectory } from '../../base/files/list-directory.ts';
+import { journalLength } from '../../base/journal/tail.ts';
 import { configFile, imagesDirectory, overlayDirectory, stateDirectory } from '../config/directory.ts';
 
 export function statStamp({ ino, size, ctimeMs }: Stats): string {
@@ -58,6 +59,25 @@ export function treesStamp(directory: string): string {
 /** Changes with each write of the node. `trees` is the `treesDirectory`. */
 export function journalStamp(trees: string, node: string): string {
   return `${node} ${fileStamp(`${trees}/${node}/journal`)}`;
+}
+
+/** Longer than a tick of the kernel's clock, and than a write usually takes. */
+const settledMs = 1000;
+
+/**
+ * The `journalStamp` to record before a scan. A line that is written over zeros keeps the size, and may keep the time of
+ * the line before. So a busy journal that was just written gets a stamp that never matches.
+ */
+export function stampBeforeScan(trees: string, node: string, now = Date.now()): string {
+  const stamp = journalStamp(trees, node);
+  const path = `${trees}/${node}/journal`;
+  try {
+    const { size, ctimeMs } = statSync(path);
+    return Math.abs(now - ctimeMs) < settledMs && journalLength(path) < size ? `${node} busy` : stamp;
+  } catch (error) {
+    if (systemCode(error) === undefined) throw error;
+    return stamp;
+  }
 }
 
 export function nodeOfStamp(stamp: string): string {
