@@ -152,6 +152,20 @@ describe.skipIf(process.geteuid?.() !== 0)('POSIX ACLs', () => {
     },
   );
 
+  it('apply to the next file when a busy directory gets or loses a default ACL', async () => {
+    const { directory, client, root, run } = serve();
+    const modeOfNew = async (name: string): Promise<number> => {
+      const { handle } = await client.createExclusive(root, name, Buffer.from('verifier'));
+      await client.setattr(handle!, { mode: 0o666, atime: 'now', mtime: 'now' });
+      return statSync(join(directory, name)).mode & 0o777;
+    };
+    expect([await modeOfNew('a'), await modeOfNew('b')]).toEqual([0o666, 0o666]);
+    run('setfacl', '-d', '--set', 'u::7,g::5,o::0', '.');
+    expect([await modeOfNew('c'), await modeOfNew('d')]).toEqual([0o640, 0o640]);
+    run('setfacl', '-k', '.');
+    expect(await modeOfNew('e')).toBe(0o666);
+  });
+
   it('survive a killed Perl helper, and deny access if it cannot be restarted', async () => {
     const { client, file, events, read } = await serveFile();
     const killPerl = async (): Promise<void> => {

@@ -20,6 +20,7 @@ import {
   type Space,
   TreeError,
 } from '../tree.ts';
+import { DefaultAcls } from './acl/default-acls.ts';
 import type { DiskAcls } from './acl/disk-acls.ts';
 import { type DescriptorCache, fdPath, lstatAt, O_PATH, openPathAt, staleError, statOf } from './descriptors.ts';
 import { DirtyObjects } from './dirty-objects.ts';
@@ -88,6 +89,7 @@ export class DiskReader {
   protected readonly isOverlay: boolean;
   protected readonly logsInOrder: boolean;
   protected readonly readsDirectories: boolean;
+  protected readonly defaultAcls = new DefaultAcls();
   protected readonly sweepTimer: NodeJS.Timeout;
   protected isClosed = false;
 
@@ -214,14 +216,18 @@ export class DiskReader {
     if (acls === undefined || stat.isSymbolicLink()) return undefined;
     return {
       permits: (user, rights) => acls.permits(stat, (act) => this.withDescriptor(id, 'read', act), user, rights),
-      withheld: () =>
-        this.withheldBits.get(String(id), () =>
-          this.operation(() => {
-            const { directory } = this.find(this.numbers.get(id));
-            return this.jobs.run('read', [directory], () => acls.withheld(directory));
-          }),
-        ),
+      withheld: () => this.operation(() => this.withheld(acls, id)),
     };
+  }
+
+  private withheld(acls: DiskAcls, id: ObjectId): number {
+    const { directory, place } = this.find(this.numbers.get(id));
+    const stat = this.statusOf(this.numbers.get(place.parent));
+    const read = () => this.jobs.run('read', [directory], () => acls.withheld(directory));
+    return (
+      this.defaultAcls.withheld(place.parent, stat) ??
+      this.withheldBits.get(String(id), () => this.defaultAcls.load(place.parent, stat, read))
+    );
   }
 
   /** Runs a job with an O_PATH descriptor for the object. */

@@ -164,12 +164,14 @@ export class DiskTree extends DiskReader implements Tree {
   ): Promise<Result> {
     const directory = this.numbers.get(parent);
     const isCurrent = this.tagged.isCurrent(parent, () => statOf(fd));
+    const before = seen.get(parent);
     seen.set(parent, undefined);
     const result = await (needsSync && !this.readsDirectories ? this.unsynced.changing(directory, fd, act) : act());
     if (needsSync && this.readsDirectories) this.unsynced.changed(directory, fd);
     if (change.removed !== undefined) this.stats.forget(parent, change.removed);
     const stat = isCurrent || this.jobs.storage !== 'indirect' ? statOf(fd) : undefined;
     if (isCurrent && stat !== undefined) this.tagged.changed(parent, stat, change);
+    this.defaultAcls.changed(parent, before, stat);
     seen.set(parent, stat);
     if (this.isOverlay) this.followCopyUp(this.numbers.get(parent), fd);
     return result;
