@@ -17,6 +17,7 @@
 // --settings YAML  a line for farm.yaml, such as 'nfs: { processes: 2 }'
 // --reads, --writes  requests per second of the slow disk; 0 is no limit
 // --seconds N      scales the loads that run for a time; default 2, and 6 in the lab
+// --warm N         repeats unpack, status and save for N seconds before they count, for Node.js's compiler; default 0
 // --keep           keeps the logs
 // --smoke          small loads on a small image and no slow disk; fails if a call does
 import { join, resolve } from 'node:path';
@@ -44,6 +45,7 @@ const { values: options } = readOptions(import.meta.url, {
   rounds: { type: 'string', default: '1', check: between(1, 100) },
   seconds: { type: 'string', check: number },
   recording: { type: 'string', default: 'firefox', check: oneOf('firefox', 'firefox-classroom') },
+  warm: { type: 'string', default: '0', check: number },
   rest: { type: 'string', default: '3', check: number },
   reads: { type: 'string', default: '100', check: between(0, 10_000) },
   writes: { type: 'string', default: '300', check: between(0, 100_000) },
@@ -62,6 +64,7 @@ function chooseSizes() {
   if (options.smoke)
     return {
       seconds: 0.1,
+      warmSeconds: 0,
       restSeconds: 0,
       nodes: 2,
       loginCalls: 100,
@@ -73,6 +76,7 @@ function chooseSizes() {
   const seconds = Number(options.seconds ?? (options.lab ? 6 : 2));
   return {
     seconds,
+    warmSeconds: Number(options.warm),
     restSeconds: Number(options.rest),
     nodes: roomSize,
     loginCalls: options.whole ? Infinity : 500,

@@ -3,7 +3,13 @@ import { filesPerDirectory, gitStatus, save, unpack } from '../programs.mjs';
 import { rateOf, secondsOf } from '../timing.mjs';
 import { logInAsRoot, withUsers } from '../user.mjs';
 
-/** Makes a load of `measure`. The first pass is not counted: it lets the server's compiler warm up. */
+/** Runs passes that are not counted: one, and more until the time is over. A peer has no compiler to warm up. */
+async function warmUp(server, { warmSeconds }, pass) {
+  const end = performance.now() + (server.name === 'farm' ? warmSeconds * 1000 : 0);
+  for (let count = 0; count === 0 || performance.now() < end; count += 1) await pass(`warm${count}`);
+}
+
+/** Makes a load of `measure`. */
 function byOneAndEight(unit, measure, enter) {
   return {
     run: ({ server, sizes }) =>
@@ -11,7 +17,7 @@ function byOneAndEight(unit, measure, enter) {
         server,
         8,
         async (users) => {
-          await measure(users, sizes, 'warm');
+          await warmUp(server, sizes, (pass) => measure(users, sizes, pass));
           return {
             [`1 client, ${unit}`]: await measure(users.slice(0, 1), sizes, 'one'),
             [`8 clients, ${unit}`]: await measure(users, sizes, 'eight'),
@@ -38,8 +44,9 @@ export const rootUnpacking = {
 };
 
 export const status = {
-  run: ({ server, sizes: { directories, seconds } }) =>
+  run: ({ server, sizes }) =>
     withUsers(server, 8, async (users) => {
+      const { directories, seconds } = sizes;
       // All check the same files, since unpacking a whole tree for each would take longer than the measurement.
       const tree = (await unpackAll(users, 'status', directories)).flat();
       const speed = async (some) => {
@@ -48,7 +55,7 @@ export const status = {
         for (; elapsed < seconds / 2; passes += 1) elapsed += await secondsOf(checkAll);
         return (passes * some.length * directories * filesPerDirectory) / elapsed;
       };
-      await speed(users);
+      await warmUp(server, sizes, () => speed(users));
       return {
         '1 client, files/s': await speed(users.slice(0, 1)),
         '8 clients, files/s': await speed(users),
