@@ -21,6 +21,7 @@ import { unpack } from '../root/unpack-root.ts';
 import { publicModulus } from '../sign.ts';
 import { bootstrap } from './bootstrap.ts';
 import { finalizeImage } from './finalize.ts';
+import { dropFontCaches } from './font-caches.ts';
 import { filesForScripts, hostFiles, stagingDirectoryName } from './hooks.ts';
 import { programsWithCapabilities } from './nfs-limitations.ts';
 import { type AgentProgram, buildAgentSnapshot } from './snapshot.ts';
@@ -170,11 +171,12 @@ async function makeRoot(
   const present = new Set(filesForScripts(recipe));
   const files = recipe.files.filter((file) => !present.has(file));
   await addRecipeFiles(files, recipe.epoch, root);
+  const added = new Set(files.map(({ path }) => path));
+  dropFontCaches(root, added);
   stagingWriter.finish();
   const entries = root.finish();
   writeFileSync(join(building, 'root.mtree'), formatMtree(entries));
   // Recipe files do not inherit the attributes of files they replace.
-  const added = new Set(files.map(({ path }) => path));
   const kept = new Map([...attributes].filter(([path]) => !added.has(path)));
   return { aside, entries, attributes: kept, lostAttributes, bytes: root.bytes };
 }

@@ -19,6 +19,7 @@ import { isSignedWith, publicModulus, readImageKey } from '../sign.ts';
 import { installedPackages } from './build.ts';
 import { type ImageChroot, readChangedRoot } from './enter.ts';
 import { finalizeImage } from './finalize.ts';
+import { dropFontCaches } from './font-caches.ts';
 import { programsWithCapabilities } from './nfs-limitations.ts';
 
 export interface ChangeOptions {
@@ -78,6 +79,9 @@ export async function commitChanges(options: ChangeOptions, close: () => void): 
   );
   close();
   const before = parseMtree(readFileSync(join(from.directory, 'root.mtree')));
+  const written = [...root.paths()].flatMap((path) => root.entry(path) ?? []);
+  const changed = pathChanges(before, written).map(({ path }) => path);
+  dropFontCaches(root, changed);
   const entries = preserveTimes(before, root.finish());
   writeFileSync(join(building, 'root.mtree'), formatMtree(entries));
   onProgress(steps[1]);
