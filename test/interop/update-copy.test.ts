@@ -33,7 +33,7 @@ function listing(farm: string): string {
 
 async function update(from = directory, to = copy): Promise<BackupReport> {
   const common = { repository, onProgress: () => {} };
-  const farm = { directory: from, name: 'lab', profiles: [], backup: backupSchema.parse({}) };
+  const farm = { directory: from, name: 'lab', profiles: [], backup: backupSchema.parse({}), nfs: { processes: 1 } };
   const report = await backUp({ ...common, farm, init: true, forgetDisks: false, clock: systemClock });
   expect(await updateCopy({ ...common, backup: await chooseBackup(repository, 'lab', undefined) }, to)).toEqual([]);
   return report;

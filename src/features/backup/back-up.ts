@@ -49,7 +49,7 @@ import {
 import { incompleteExitStatus, type Repository, restic } from './restic.ts';
 
 export interface BackupOptions {
-  readonly farm: Pick<Farm, 'directory' | 'name' | 'profiles' | 'backup'>;
+  readonly farm: Pick<Farm, 'directory' | 'name' | 'profiles' | 'backup' | 'nfs'>;
   readonly repository: Repository;
   /** Allows creating a new repository where an earlier one has disappeared. */
   readonly init: boolean;
@@ -189,9 +189,7 @@ async function backUpFiles(options: BackupOptions, sources: Sources): Promise<St
   rmSync(seen, { force: true });
   if (entries.length === 0) return undefined;
   options.onProgress('look at shared files');
-  const frozen = await freeze(
-    options.farm.profiles.flatMap(({ shared }) => shared.map(({ path }) => sharedDirectory(directory, path))),
-  );
+  const frozen = await freeze(options.farm);
   try {
     const top = allSharedDirectory(directory);
     const before = `${seen}.before`;

@@ -3,6 +3,8 @@ import { existsSync, lstatSync, readFileSync, realpathSync, statfsSync, statSync
 import { dirname, join, relative } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
 import { run } from '../../base/processes.ts';
+import { sharedDirectory } from '../../farm/config/directory.ts';
+import { type Farm, nfsdPaths } from '../../farm/config/farm.ts';
 
 /** A directory and the path of its read-only snapshot. */
 export interface Frozen {
@@ -17,11 +19,14 @@ const subvolumeInode = 256;
 /** Inode number of the empty placeholder for a nested subvolume in a snapshot. */
 const otherSubvolumeInode = 2;
 
-/** Name of the snapshot in the directory. Nodes do not see it, because it is a file system of its own. */
+/** Name of the snapshot in the directory. farm's own server hides it, because it is a file system of its own. */
 const snapshotName = '.farm-backup';
 
-/** Snapshots the directories that support it, and skips the rest. The caller must call `thaw`. */
-export async function freeze(directories: readonly string[]): Promise<readonly Frozen[]> {
+/** Snapshots the shared paths that support it, and skips the rest. The caller must call `thaw`. */
+export async function freeze(farm: Pick<Farm, 'directory' | 'profiles' | 'nfs'>): Promise<readonly Frozen[]> {
+  const directories = farm.profiles.flatMap(({ shared }) =>
+    shared.map(({ path }) => sharedDirectory(farm.directory, path)),
+  );
   const frozen: Frozen[] = [];
   for (const directory of [...new Set(directories)].sort()) {
     if (!existsSync(directory) || frozen.some((above) => directory.startsWith(`${above.directory}/`))) continue;
@@ -29,6 +34,7 @@ export async function freeze(directories: readonly string[]): Promise<readonly F
     const subvolume = subvolumeOf(real);
     if (subvolume === undefined || hasMountsBelow(real)) continue;
     await thaw([{ directory, view: '' }]); // an earlier backup may have been killed
+    if (wouldExpose(farm, directory, subvolume)) continue;
     const snapshot = join(directory, snapshotName);
     // In a path where all may write, a user can take the name.
     if (lstatSync(snapshot, { throwIfNoEntry: false }) !== undefined) continue;
@@ -39,6 +45,12 @@ export async function freeze(directories: readonly string[]): Promise<readonly F
     else frozen.push(one);
   }
   return frozen;
+}
+
+/** nfsd lets nodes into a snapshot, which has the whole subvolume, and so perhaps the server's own files. */
+export function wouldExpose(farm: Pick<Farm, 'directory' | 'nfs'>, directory: string, subvolume: string): boolean {
+  const isByNfsd = nfsdPaths(farm).some((path) => sharedDirectory(farm.directory, path) === directory);
+  return isByNfsd && realpathSync(directory) !== subvolume;
 }
 
 export async function thaw(frozen: readonly Frozen[]): Promise<void> {
