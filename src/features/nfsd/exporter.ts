@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { run } from '../../base/processes.ts';
 import { sharedDirectory } from '../../farm/config/directory.ts';
+import { requireOwnDisks } from '../../farm/disks/missing.ts';
 import { exportsText } from './exports.ts';
 import { emptyPlan, type Plan, pathsOf, readPlan, runDirectory, writeClaim } from './plan.ts';
 
@@ -27,7 +28,7 @@ export class Exporter {
     return this.applied ?? emptyPlan;
   }
 
-  /** Returns true if the plan has changed. Throws `program.*` and `nfsd.damaged`. */
+  /** Returns true if the plan has changed. Throws `program.*`, `disk.missing` and `nfsd.damaged`. */
   async update(): Promise<boolean> {
     const plan = this.claim();
     const paths = pathsOf(servedPart(plan));
@@ -42,7 +43,10 @@ export class Exporter {
   private claim(): Plan {
     for (;;) {
       const plan = readPlan(this.farm);
-      writeClaim(runDirectory, this.farm, [...this.mounted.keys(), ...pathsOf(servedPart(plan))]);
+      const added = pathsOf(servedPart(plan)).filter((path) => !this.mounted.has(path));
+      // The server checks a path only once, and its disk may have gone since.
+      for (const path of added) requireOwnDisks(this.farm, [sharedDirectory('', path)]);
+      writeClaim(runDirectory, this.farm, [...this.mounted.keys(), ...added]);
       if (isDeepStrictEqual(plan, readPlan(this.farm))) return plan;
     }
   }

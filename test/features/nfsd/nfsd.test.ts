@@ -16,6 +16,7 @@ import { Images } from '../../../src/farm/images/images.ts';
 import { LiveFarm } from '../../../src/farm/published/live.ts';
 import { NodeViews } from '../../../src/farm/roots/views.ts';
 import { nfsdCommand } from '../../../src/features/nfsd/commands/nfsd.ts';
+import { Exporter } from '../../../src/features/nfsd/exporter.ts';
 import { exportsText } from '../../../src/features/nfsd/exports.ts';
 import { type Machine, machineObstacle } from '../../../src/features/nfsd/obstacles.ts';
 import { pathsOf, planFile, readPlan, writeClaim } from '../../../src/features/nfsd/plan.ts';
@@ -172,6 +173,14 @@ describe('a path of nfsd', () => {
     await plan();
     expect(readPlan(directory).paths).toEqual([{ path: '/home', clients: [] }]);
     expect(errors).toEqual([expect.stringContaining('which is missing')]);
+  });
+
+  it('is not exported by a restarted nfsd if its disk has gone since the server checked it', async () => {
+    const { directory, plan } = served(homeByNfsd);
+    await plan();
+    rmSync(join(directory, 'shared/home'), { recursive: true });
+    symlinkSync(join(directory, 'disk/home'), join(directory, 'shared/home'));
+    await expect(new Exporter(directory).update()).rejects.toMatchObject({ code: 'disk.missing' });
   });
 });
 
