@@ -7,23 +7,41 @@ import { type Farm, nfsdPaths } from '../../farm/config/farm.ts';
 import type { Finding } from '../../farm/explain/finding.ts';
 import { currentRoot } from '../../farm/published/file-owners.ts';
 import type { DoctorContext } from '../../feature.ts';
-import { examineMachine, isNfsdRunning, machineObstacle, pathObstacle } from './obstacles.ts';
+import { examineMachine, isNfsdRunning, type Machine, machineObstacle, pathObstacle } from './obstacles.ts';
 import { claimedPaths, nfsdPort, readPlan, runDirectory, switchedPaths } from './plan.ts';
 import { isInstalledFor } from './units.ts';
 
 const check = 'nfsd';
 
-export function doctor({ farm, facts: { serving, isRoot } }: DoctorContext): readonly Finding[] {
+/** What the checks ask of this machine. */
+export interface Host {
+  machine(): Machine;
+  isInstalledFor(farm: string): boolean;
+  servedPaths(farm: string): readonly string[];
+}
+
+const thisHost: Host = {
+  machine: examineMachine,
+  isInstalledFor,
+  servedPaths: (farm) => (isNfsdRunning() ? claimedPaths(runDirectory, farm) : []),
+};
+
+export function doctor({ farm, facts }: DoctorContext): readonly Finding[] {
+  return nfsdFindings(farm, facts.serving, thisHost);
+}
+
+export function nfsdFindings(farm: Farm, serving: boolean, host: Host): readonly Finding[] {
   const paths = nfsdPaths(farm);
   const pending = serving ? pendingSwitch(farm) : [];
   if (paths.length === 0) return pending;
-  const obstacle = machineObstacle(examineMachine());
-  if (obstacle !== undefined) return [findingOf(obstacle, isRoot ? 'bad' : 'warn'), ...pending];
+  const machine = host.machine();
+  const obstacle = machineObstacle(machine);
+  if (obstacle !== undefined) return [findingOf(obstacle, machine.isRoot ? 'bad' : 'warn'), ...pending];
   if (pending.length > 0) return pending;
-  if (!isInstalledFor(farm.directory))
+  if (!host.isInstalledFor(farm.directory))
     return [{ check, state: 'bad', says: 'farm-nfsd.service is not installed', remedy: 'farm unit --install' }];
   return paths.flatMap((path) => [
-    stateOf(farm, path, serving),
+    stateOf(farm, path, serving, host),
     ...spaceWarnings(farm, path),
     ...imageWarnings(farm, path),
   ]);
@@ -50,12 +68,12 @@ function nodesWith({ nodes }: Farm, path: string): Farm['nodes'] {
   return nodes.filter(({ profile }) => profile.shared.some((each) => each.path === path));
 }
 
-function stateOf(farm: Farm, path: string, serving: boolean): Finding {
+function stateOf(farm: Farm, path: string, serving: boolean, host: Host): Finding {
   const obstacle = pathObstacle(farm.directory, path);
   if (obstacle !== undefined) return findingOf(obstacle, 'bad');
   if (!serving || nodesWith(farm, path).length === 0)
     return { check, state: 'ok', says: `nfsd will serve ${path}, once farm serve runs and a node has that path` };
-  if (isNfsdRunning() && claimedPaths(runDirectory, farm.directory).includes(path))
+  if (host.servedPaths(farm.directory).includes(path))
     return { check, state: 'ok', says: `nfsd serves ${path} on port ${nfsdPort}` };
   const remedy = 'journalctl -u farm -u farm-nfsd says why; then: systemctl start farm-nfsd';
   return { check, state: 'bad', says: `nfsd does not serve ${path}`, remedy };

@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Command } from 'commander';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { silentLog } from '../../../src/base/log.ts';
 import { controlSocket } from '../../../src/farm/config/directory.ts';
@@ -12,6 +13,9 @@ import { BootTracker } from '../../../src/farm/machines/boot-tracker.ts';
 import { DisruptedNodes } from '../../../src/farm/machines/disrupted-nodes.ts';
 import type { BootStage } from '../../../src/farm/machines/observed.ts';
 import { LiveFarm } from '../../../src/farm/published/live.ts';
+import { extendUnit } from '../../../src/features/nfsd/commands/unit-guard.ts';
+import { writePlan } from '../../../src/features/nfsd/plan.ts';
+import { runCommand } from '../../support/run-command.ts';
 import { printedBy } from './printed.ts';
 
 /** Nodes with loopback addresses answer. */
@@ -124,6 +128,39 @@ describe('a command', () => {
     expect(await node('set n1 ip=127.77.0.50')).toMatch(/^warning: n1 may be running/);
     await moveOutOfReach();
     expect(await node('set ram id=9')).toBe('');
+  });
+});
+
+describe('farm unit', () => {
+  const loss = 'n1,ram is running, and loses /home when `nfsd` changes';
+  const planFor = (path: string) => writePlan(directory, { addresses: [], paths: [{ path, clients: [] }] });
+
+  /** Runs the guard before an action that installs nothing. */
+  function unit(...words: readonly string[]) {
+    const command = new Command('unit').option('--install').option('--backup');
+    extendUnit(command, []);
+    command.action(() => console.log('done'));
+    return runCommand(command, directory, ['unit', ...words]);
+  }
+
+  it('refuses to take a path from nfsd while its nodes run, except with --force', async () => {
+    planFor('/home');
+    expect(await unit('--install')).toEqual({ stdout: '', stderr: expect.stringContaining(loss), status: 2 });
+    expect(await unit('--install', '--force')).toEqual({
+      stdout: 'done\n',
+      stderr: expect.stringContaining(`warning: ${loss}`),
+      status: 0,
+    });
+  });
+
+  it.each([
+    ['the farm has never used nfsd', undefined, ['--install']],
+    ['no node has the path', '/data', ['--install']],
+    ['it only prints', '/home', []],
+    ['it installs the timer for backups', '/home', ['--install', '--backup']],
+  ])('says nothing if %s', async (_what, path, words) => {
+    if (path !== undefined) planFor(path);
+    expect(await unit(...words)).toEqual({ stdout: 'done\n', stderr: '', status: 0 });
   });
 });
 
