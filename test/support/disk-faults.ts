@@ -44,7 +44,7 @@ export async function retryOnce<Result>(act: () => Result | Promise<Result>): Pr
   }
 }
 
-export function describeFaults(store: string, courseOf: (random: () => number) => Workload): void {
+export function describeFaults(store: string, courseOf: (random: () => number) => Workload, logsInOrder = false): void {
   describe.each(seeds)(`${store}, workload %i`, { timeout: 600_000 }, (seed) => {
     const random = seeded(seed);
     const course = courseOf(random);
@@ -80,7 +80,7 @@ export function describeFaults(store: string, courseOf: (random: () => number) =
     beforeAll(async () => {
       scratch = mkdtempSync('/dev/shm/farm-faults-'); // tmpfs suffices, since the disk is simulated
       vi.resetModules();
-      disk = new RecordedDisk(join(scratch, 'server'));
+      disk = new RecordedDisk(join(scratch, 'server'), logsInOrder);
       await record();
     }, 60_000);
 

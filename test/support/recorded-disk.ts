@@ -16,6 +16,7 @@ export interface Fault {
 
 /** These calls are recorded through their blocking forms, so that the steps have the order in which they happened. */
 const callbackForms = ['open', 'write', 'ftruncate', 'rename', 'unlink', 'chmod', 'close'] as const;
+const [ext4Type, btrfsType] = [0xef53, 0x9123683e];
 const real = { ...fs };
 const { fstatSync } = fs;
 const noCalls: Record<Call, number> = { open: 0, write: 0, truncate: 0, sync: 0, rename: 0, close: 0 };
@@ -33,9 +34,15 @@ export class RecordedDisk {
   private readonly replaced: object;
   private files = 0;
 
-  /** Records until `end`. Affects only modules loaded after this call. */
-  constructor(top: string) {
+  private readonly logsInOrder: boolean;
+
+  /**
+   * Records until `end`. Affects only modules loaded after this call. With `logsInOrder`, the disk passes for ext4, where
+   * a new file's sync covers its name. Otherwise it promises no more than POSIX.
+   */
+  constructor(top: string, logsInOrder = false) {
     this.top = top;
+    this.logsInOrder = logsInOrder;
     const recording = {
       ...Object.fromEntries(callbackForms.map((name) => [name, withCallback(`${name}Sync`)])),
       openSync: (path: string, flags: string | number, mode?: number) =>
@@ -64,6 +71,7 @@ export class RecordedDisk {
           position,
         );
       },
+      statfsSync: (path: string) => ({ ...real.statfsSync(path), type: logsInOrder ? ext4Type : btrfsType }),
       chmodSync: (path: string, mode: number) => {
         real.chmodSync(path, mode);
         const of = this.names.get(resolved(path));
@@ -187,6 +195,7 @@ export class RecordedDisk {
       this.failNow('sync');
       act();
       this.steps.push({ kind: 'synced', of, end });
+      this.syncName(of);
     } catch (error) {
       if (typeof of === 'number') this.steps.push({ kind: 'lost', of, end });
       throw error;
@@ -205,8 +214,15 @@ export class RecordedDisk {
       }
       if (of !== undefined && (failure === null || typeof of === 'number'))
         this.steps.push({ kind: failure === null ? 'synced' : 'lost', of, end });
+      if (of !== undefined && failure === null) this.syncName(of);
       done(failure);
     });
+  }
+
+  private syncName(file: DiskObject): void {
+    const made = this.steps.findIndex((step) => step.kind === 'name' && step.file === file);
+    const directory = this.steps[made]?.of;
+    if (this.logsInOrder && directory !== undefined) this.steps.push({ kind: 'synced', of: directory, end: made + 1 });
   }
 
   /**

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, vi } from 'vitest';
 import { runToCompletion } from '../../src/base/steps.ts';
 import type { Tree } from '../../src/tree/tree.ts';
-import { describeFaults, retryOnce } from '../support/disk-faults.ts';
+import { describeFaults, retryOnce, type Workload } from '../support/disk-faults.ts';
 import { changed, choose, described, found, perform, type State } from '../support/file-actions.ts';
 import { rootUser, type UnixUser } from '../support/rpc-client.ts';
 import { isRoot } from './disk/fixture.ts';
@@ -32,7 +32,7 @@ function describeTree(name: string, user: UnixUser, initial: State, open: Open):
     const environment = nfsFixture(tree);
     return { ...environment, client: environment.client.as(user), close };
   };
-  describeFaults(name, (random) => {
+  const workload = (random: () => number): Workload => {
     let last = initial;
     const course = Array.from({ length: actionsInCourse }, () => {
       const action = choose(last, random);
@@ -64,7 +64,9 @@ function describeTree(name: string, user: UnixUser, initial: State, open: Open):
         await close();
       },
     };
-  });
+  };
+  describeFaults(name, workload);
+  describeFaults(`${name} on ext4`, workload, true);
 }
 
 const layout = { d: 'first of the image '.repeat(500), e: 'second '.repeat(1000) };

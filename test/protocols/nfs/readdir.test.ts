@@ -3,6 +3,7 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { outsideCall } from '../../../src/base/disk/waiting-call.ts';
 import { statusNumbers as nfs } from '../../../src/protocols/nfs/status.ts';
 import { MemoryTree } from '../../support/memory-tree.ts';
 import { nfsFixture } from '../../support/nfs-fixture.ts';
@@ -113,7 +114,8 @@ describe('READDIR and READDIRPLUS', () => {
     const { tree } = disk;
     const whole = tree.entries.bind(tree);
     tree.entries = (directory, cookie) => {
-      const entries = [...whole(directory, cookie)];
+      // Within the call, the tree would keep the attributes that it has read for the listing.
+      const entries = outsideCall(() => [...whole(directory, cookie)]);
       rmSync(join(disk.directory, 'b'), { force: true });
       return entries;
     };
