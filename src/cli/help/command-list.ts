@@ -4,8 +4,8 @@ import { Help, type HelpConfiguration } from 'commander';
 const groups = ['FIRST STEPS', 'NODES AND USERS', 'FILES OF NODES', 'JOBS', 'SERVER', 'OTHER'] as const;
 
 export interface HelpLine {
-  /** The heading under which `farm --help` lists the command. */
-  readonly group: (typeof groups)[number];
+  /** The heading under which `farm --help` lists the command. It leaves out one that only a unit runs. */
+  readonly group: (typeof groups)[number] | 'UNLISTED';
   readonly summary: string;
 }
 

@@ -10,6 +10,7 @@ const ownedFiles: readonly string[] = [
   'etc/farm/disks',
   'etc/farm/interfaces',
   'etc/farm/mounts',
+  'etc/farm/nfsd',
   'etc/farm/must-change-password',
   'etc/farm/needed-mounts',
   'etc/farm/shared',

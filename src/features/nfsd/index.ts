@@ -12,7 +12,7 @@ export const nfsd: Feature = {
   settings: async () => (await import('./settings.ts')).settings,
   commands: {
     nfsd: {
-      group: 'SERVER',
+      group: 'UNLISTED',
       summary: "run the kernel's NFS server; for farm-nfsd.service",
       load: async () => (await import('./commands/nfsd.ts')).nfsdCommand,
     },

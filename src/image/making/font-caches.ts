@@ -12,7 +12,8 @@ const cachePattern = /^var\/cache\/fontconfig\/([0-9a-f]{32})-\w+\.cache-\d+$/;
  */
 export function dropFontCaches(root: RootWriter, changed: Iterable<string>): void {
   const directories = new Set<string>();
-  for (const path of changed) for (let at = path; at !== '.'; at = posix.dirname(at)) directories.add(at);
+  for (const path of changed)
+    for (let at = path; at !== '.' && !directories.has(at); at = posix.dirname(at)) directories.add(at);
   const names = new Set([...directories].map((path) => createHash('md5').update(`/${path}`, 'latin1').digest('hex')));
   for (const path of [...root.paths()]) if (names.has(cachePattern.exec(path)?.[1] ?? '')) root.remove(path);
 }
