@@ -5,6 +5,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import manifest from '../../package.json' with { type: 'json' };
+import { replaceFile } from '../../src/base/files/replace-file.ts';
 import { noFlags } from '../../src/cluster/entry.ts';
 import { encodeGossip, type Gossip } from '../../src/cluster/gossip.ts';
 import { gossipKey } from '../../src/cluster/key.ts';
@@ -58,11 +59,14 @@ function agent(id: number): Launched {
   return found;
 }
 
+/** An agent that read the file between its truncation and the write would take its node for removed. */
+const writeMap = (text: string): void => replaceFile(map(), text, 0o644);
+
 beforeAll(async () => {
   place = await createAgentWorkspace();
   server = await listenForReports();
   serverPort = server.port;
-  writeFileSync(map(), `# three nodes\n1 ${network}.1 3\n`);
+  writeMap(`# three nodes\n1 ${network}.1 3\n`);
 }, 60_000);
 
 afterAll(async () => {
@@ -277,12 +281,12 @@ describe.sequential('three agents', () => {
 
   test('reload the map from disk, and keep the old one while the new one is invalid', async () => {
     const before = agent(1).output().length;
-    writeFileSync(map(), `1 ${network}.1\n`);
+    writeMap(`1 ${network}.1\n`);
     const refused = await agent(1).until(
       /^map.refused code=map.invalid reason=".*line 1: .* has 2 fields, not 3/m,
       before,
     );
-    writeFileSync(map(), `1 ${network}.1 3\n200 ${network}.200 55\n300 127.9.0.1 40\n`);
+    writeMap(`1 ${network}.1 3\n200 ${network}.200 55\n300 127.9.0.1 40\n`);
     await agent(1).until(/^map.read .*nodes=98/m, refused);
     const report = await server.until('about the new nodes', (one) => one.id === 1 && one.counts.unknown === 95);
     expect(report.counts.alive).toBe(2);
@@ -314,7 +318,7 @@ describe.sequential('three agents', () => {
   });
 
   test('exit when the map changes their identity, so that a restart applies it', async () => {
-    writeFileSync(map(), `7 ${network}.1 1\n`);
+    writeMap(`7 ${network}.1 1\n`);
     expect(await agent(1).ended).toBe(2);
     expect(agent(1).output()).toMatch(/says that this machine is node 7 at \S+, but it was node 1 at /);
   });

@@ -58,8 +58,17 @@ export class Volume {
     await this.repair();
   }
 
+  /** Waits up to a minute for the workers of a killed server, which have process groups of their own. */
   async unmount(): Promise<void> {
-    await run('umount', [this.mountPoint]);
+    for (let triesLeft = 300; ; triesLeft -= 1) {
+      try {
+        await run('umount', [this.mountPoint], { env: { ...process.env, LC_ALL: 'C' } });
+        return;
+      } catch (error) {
+        if (triesLeft === 0 || !String(error).includes('target is busy')) throw error;
+        await delay(200);
+      }
+    }
   }
 
   async fail(fault: Fault): Promise<void> {
