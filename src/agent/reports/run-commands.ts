@@ -15,8 +15,8 @@ import {
   resultsPath,
 } from '../../cluster/messages/server/ctl-commands.ts';
 
-/** Only `expel` can take this long, and remote callers do not wait for it. */
-const commandTimeoutMs = 30_000;
+/** A starved node takes many seconds to start mosctl. The result must still reach a server that waits a minute. */
+const commandTimeoutMs = 45_000;
 const limits = { timeoutMs: 3000, maxResponseLength: 1000 };
 const killedStatus = 2;
 
@@ -104,8 +104,10 @@ function mosctl(
       process.execPath,
       [...snapshotFlags(), tools, 'mosctl', ...words],
       { env, timeout: commandTimeoutMs },
-      (_error, out, errorText) => {
-        resolve({ number, status: child.exitCode ?? killedStatus, out, complaint: errorText });
+      (error, out, errorText) => {
+        const stopped = `mosctl was stopped after ${commandTimeoutMs / 1000} s; the node may be overloaded, so try again\n`;
+        const complaint = error?.killed === true ? errorText + stopped : errorText;
+        resolve({ number, status: child.exitCode ?? killedStatus, out, complaint });
       },
     );
   });

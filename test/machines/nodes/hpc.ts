@@ -1,5 +1,5 @@
 // Tests /hpc on a real kernel: a node mounts it from a local process, and shells read and write it.
-import { beforeAll, describe, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it, vi } from 'vitest';
 import { farm, waitForNodes } from '../../support/farm-under-test.ts';
 import type { ThreeNodes } from '../../support/three-nodes.ts';
 
@@ -33,13 +33,16 @@ export function hpcWorks(nodes: () => ThreeNodes): void {
     });
 
     it('executes farm ctl commands, as farm status shows', async () => {
-      expect(farm(nodes().directory, 'ctl', 'n1', 'whois')).toBe('This is openMosix #1, n1 at 10.11.0.11\n');
-      farm(nodes().directory, 'ctl', 'all', 'stay');
+      // On a busy host, an emulated node can need longer to start mosctl than its agent allows.
+      const ctl = (...words: readonly string[]) =>
+        vi.waitFor(() => farm(nodes().directory, 'ctl', ...words), { timeout: 180_000, interval: 1000 });
+      expect(await ctl('n1', 'whois')).toBe('This is openMosix #1, n1 at 10.11.0.11\n');
+      await ctl('all', 'stay');
       expect(await n1('cat /hpc/admin/stay')).toBe('1');
       await waitForNodes(nodes().directory, ['n1'], ({ cluster }) => cluster?.facts.flags.stay === true, 60);
       expect(farm(nodes().directory, 'status')).toMatch(/^n1 .* up +\d+\.\d\d +\d+\/7\d\d +stay /m);
       expect(farm(nodes().directory, 'top')).toMatch(/ 3 of 3 nodes up, 3 CPUs/);
-      farm(nodes().directory, 'ctl', 'all', 'nostay');
+      await ctl('all', 'nostay');
     });
   });
 
