@@ -106,8 +106,8 @@ function mosctl(
       { env, timeout: commandTimeoutMs },
       (error, out, errorText) => {
         const stopped = `mosctl was stopped after ${commandTimeoutMs / 1000} s; the node may be overloaded, so try again\n`;
-        const complaint = error?.killed === true ? errorText + stopped : errorText;
-        resolve({ number, status: child.exitCode ?? killedStatus, out, complaint });
+        const stderr = error?.killed === true ? errorText + stopped : errorText;
+        resolve({ number, status: child.exitCode ?? killedStatus, out, complaint: stderr });
       },
     );
   });

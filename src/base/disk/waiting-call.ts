@@ -104,7 +104,7 @@ export function currentCall(): WaitingCall | undefined {
   return current;
 }
 
-/** What a call has found out about objects, so that it looks at each only once. `NotReady` makes it look again. */
+/** A per-call cache by object id, so that a call looks at each object only once. `NotReady` empties it. */
 export class Findings<Value> {
   /** Returns the findings of the current call. Outside a call, nothing is remembered. */
   get ofCall(): Map<number, Value> {

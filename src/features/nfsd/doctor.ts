@@ -13,7 +13,7 @@ import { isInstalledFor } from './units.ts';
 
 const check = 'nfsd';
 
-/** What the checks ask of this machine. */
+/** The facts about this machine that the checks need. */
 export interface Host {
   machine(): Machine;
   isInstalledFor(farm: string): boolean;

@@ -32,7 +32,7 @@ const planSchema = objectSchema({
     }),
   ),
 });
-/** What nfsd may export. Only the server writes it. */
+/** The paths and clients that nfsd may serve. Only the server writes it. */
 export type Plan = ReturnType<typeof planSchema>;
 
 export const emptyPlan: Plan = { addresses: [], paths: [] };
@@ -51,7 +51,7 @@ export function readPlan(farm: string): Plan {
     throw new FarmError(
       'nfsd.damaged',
       `${planFile(farm)} is damaged`,
-      'restart farm serve, which writes it anew',
+      'restart farm serve, which writes it again',
       error,
     );
   }

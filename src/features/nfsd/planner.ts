@@ -48,7 +48,7 @@ function earlierPlan(directory: string, log: Log): Plan {
     return readPlan(directory);
   } catch (error) {
     if (!hasCode(error, ['nfsd.damaged'])) throw error;
-    log('error', 'nfsd.failed', { error: errorMessage(error), hint: 'it is written anew' });
+    log('error', 'nfsd.failed', { error: errorMessage(error), hint: 'farm writes the file again' });
     return emptyPlan;
   }
 }

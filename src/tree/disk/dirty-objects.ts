@@ -51,7 +51,7 @@ export class DirtyObjects {
 
   /** Runs a change of the object behind `fd`, which may be O_PATH, and marks the object dirty. Call it within a job. */
   async changing<Result>(object: KnownObject, fd: number, change: () => Promise<Result>): Promise<Result> {
-    // It is opened first, since running out of descriptors afterwards would leave the change unsynced.
+    // The descriptor is opened first, since running out of them afterwards would leave the change unsynced.
     const opened = this.keyOf(object) === object.id ? await this.jobs.reopen(fd, constants.O_RDONLY) : undefined;
     try {
       const result = await change();
