@@ -22,6 +22,7 @@ import { farm, labOf, makeFarm, onConsole, programsOf, sharedImages, top, waitFo
 export const names = ['n1', 'n2', 'n3'] as const;
 
 const bootSeconds = 500;
+const hpcIsMounted = 'until [ -e /hpc/admin/speed ]; do sleep 1; done';
 
 export interface NodesOptions {
   readonly memoryMiB: number;
@@ -86,7 +87,8 @@ async function boot(directory: string, { memoryMiB, profile }: NodesOptions): Pr
       bootSeconds,
     );
     await waitForNodes(directory, names, ({ agent }) => agent?.takesJobs === true, bootSeconds);
-    await Promise.all(names.map((name) => onConsole(lab, name, 'true', 240)));
+    // The nodes compete for the host's CPUs, so their measured speeds can differ severalfold, and the balancer follows.
+    await Promise.all(names.map((name) => onConsole(lab, name, `${hpcIsMounted}; echo 1000 > /hpc/admin/speed`, 240)));
     // Labs disable ASLR. Enable it on one node so that jobs migrate between different layouts, as on real PCs.
     await onConsole(lab, 'n2', 'echo 2 >/proc/sys/kernel/randomize_va_space');
     return lab;
