@@ -52,7 +52,7 @@ function smoke(/** @type {string} */ name, /** @type {number} */ seconds) {
 
 export const smokes = benchmarks.map((name) => smoke(name, secondsMax));
 
-/** The benchmarks that need the image of the boot tests, and run after those. Those that boot are long tests. */
+/** The benchmarks that need the image of the boot tests, for test/long/bench-smokes.test.ts. */
 export const imageSmokes = ['migration/run.mjs', 'visits/run.mjs', 'work/run.mjs'].map((name) =>
   smoke(name, 2 * secondsMax),
 );

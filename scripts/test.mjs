@@ -6,7 +6,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { imageSmokes, smokes } from '../bench/smokes.mjs';
+import { smokes } from '../bench/smokes.mjs';
 import { bundle } from '../bench/support/bundle.mjs';
 import { oneOf, readOptions } from './options.mjs';
 import { installNode } from './other-node.mjs';
@@ -110,10 +110,10 @@ exitIfFailed();
 await Promise.all([wanted.includes('interop') && vitest('interop'), wanted.includes('boot') && buildImage()]);
 exitIfFailed();
 if (wanted.includes('boot')) {
-  await vitest('boot-alone');
+  // Its tests share a lab, so after one failure the others would only wait for their timeouts.
+  await vitest('boot-alone', '--bail', '1');
   // A cluster leaves a third of two CPUs idle, so the smaller boot tests run beside it.
   await Promise.all([vitest('boot-clusters'), vitest('boot')]);
-  await runInParallel('bench', imageSmokes);
 }
 exitIfFailed();
 

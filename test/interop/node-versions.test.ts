@@ -7,6 +7,7 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { registryCertificates } from '../support/certificates.ts';
 import { top } from '../support/farm-under-test.ts';
+import { itInLongForm } from '../support/long-form.ts';
 import { WiredRoom } from './wired-room.ts';
 
 const scratch = mkdtempSync(join(tmpdir(), 'farm-versions-'));
@@ -83,11 +84,11 @@ describe('farm serves DHCP, TFTP, HTTP and NFS', { timeout: 600_000 }, () => {
     await expectToServe(await install('newest', ['mkdir', 'tar', 'gzip', 'ln'], script));
   });
 
-  test('from a git URL, with npm 12 and a plain gcc', async () => {
+  itInLongForm('from a git URL, with npm 12 and a plain gcc', async () => {
     await expectToServe(await install('newest', buildTools, documented('git+file')));
   });
 
-  test('from a clone, with npm 12 and a plain gcc', async () => {
+  itInLongForm('from a clone, with npm 12 and a plain gcc', async () => {
     const script = `git clone -q ${top} clone; cd clone; ${documented('npm install', 'README.md')}`;
     await expectToServe(await install('newest', buildTools, script));
   });

@@ -1,10 +1,22 @@
-// The smoke runs of the benchmarks that boot nodes of their own.
+// The smoke runs of the benchmarks that need a built image.
 import { spawnSync } from 'node:child_process';
+import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { makeFarm, top } from '../support/farm-under-test.ts';
+
+const { imageSmokes } = await import(join(top, 'bench/smokes.mjs'));
 
 it.each(['boot', 'node'])('bench:%s still runs', (name) => {
   makeFarm('shared-image');
   const { status, stderr } = spawnSync(process.execPath, [`bench/${name}/run.mjs`, '--smoke'], { cwd: top });
   expect(status, String(stderr)).toBe(0);
 });
+
+it.each<{ name: string; words: [string, ...string[]] }>(imageSmokes)(
+  '$name still runs',
+  ({ words: [file, ...args] }) => {
+    makeFarm('shared-image');
+    const { status, stderr } = spawnSync(file, args, { cwd: top });
+    expect(status, String(stderr)).toBe(0);
+  },
+);

@@ -8,6 +8,7 @@ import { mac } from '../../src/base/addresses.ts';
 import type { Lab } from '../../src/lab/lab.ts';
 import { setCable } from '../support/cables.ts';
 import { farm, labOf, makeFarm, onConsole } from '../support/farm-under-test.ts';
+import { itInLongForm } from '../support/long-form.ts';
 
 const nic = (number: number) => mac(`52:54:00:aa:60:0${number}`);
 const settings = {
@@ -122,19 +123,22 @@ test('a disk with other data is untouched until it is wiped, and one that is not
   expect(digestsOfOtherDisks().split('\n')[1]).toBe(digests.split('\n')[1]);
 });
 
-test("disks with the kernel's names keep their mount points in the other order, also one that 0.4.0 set up", async () => {
-  const table = 'a /dev/one 0 ext4 /scratch\\nb /dev/two 0 ext4 /more\\n';
-  // The wipe has restarted this unit, which would mount the disks again.
-  await n1('systemctl stop farm-disks; echo more > /more/file');
-  await n1(`umount /scratch /more && printf '${table}' > /etc/farm/disks`);
-  await n1('e2label /dev/vda2 farm-scratch; swapoff /dev/vda1; swaplabel -L farm-swap /dev/vda1');
-  await n1('e2label /dev/vdb1 "farm-$(echo /dev/two | sha256sum | cut -c 1-7)"');
-  await n1('ln -s vdb /dev/one; ln -s vda /dev/two');
-  expect(await n1('farm-disk start 2>&1; cat /scratch/file /more/file')).toBe('kept\nmore');
-  expect(await n1('e2label /dev/vda2')).toMatch(/^farm-[0-9a-f]{7}$/);
-});
+itInLongForm(
+  "disks with the kernel's names keep their mount points in the other order, also one that 0.4.0 set up",
+  async () => {
+    const table = 'a /dev/one 0 ext4 /scratch\\nb /dev/two 0 ext4 /more\\n';
+    // The wipe has restarted this unit, which would mount the disks again.
+    await n1('systemctl stop farm-disks; echo more > /more/file');
+    await n1(`umount /scratch /more && printf '${table}' > /etc/farm/disks`);
+    await n1('e2label /dev/vda2 farm-scratch; swapoff /dev/vda1; swaplabel -L farm-swap /dev/vda1');
+    await n1('e2label /dev/vdb1 "farm-$(echo /dev/two | sha256sum | cut -c 1-7)"');
+    await n1('ln -s vdb /dev/one; ln -s vda /dev/two');
+    expect(await n1('farm-disk start 2>&1; cat /scratch/file /more/file')).toBe('kept\nmore');
+    expect(await n1('e2label /dev/vda2')).toMatch(/^farm-[0-9a-f]{7}$/);
+  },
+);
 
-test('a network mount that fails is tried again, though no target has failed', async () => {
+itInLongForm('a network mount that fails is tried again, though no target has failed', async () => {
   await n1('systemctl stop data.mount; mount --bind /bin/false /usr/sbin/mount.nfs; systemctl start data.mount; true');
   expect(await n1('systemctl is-active data.mount; umount -i -l /usr/sbin/mount.nfs')).toBe('failed');
   expect(await n1('for i in $(seq 60); do test -e /data/hello || sleep 1; done; cat /data/hello')).toBe('hello');

@@ -8,7 +8,7 @@ import { registryCertificates } from '../support/certificates.ts';
 import { documentedCommands } from '../support/documented.ts';
 import { top } from '../support/farm-under-test.ts';
 import { type FreshServer, startFreshServer } from '../support/fresh-debian.ts';
-import { itInLongForm } from '../support/long-form.ts';
+import { describeInLongForm, itInLongForm } from '../support/long-form.ts';
 import { serviceWorks } from './installs/service.ts';
 
 const scratch = join(top, '.farm', 'installs-test');
@@ -99,9 +99,9 @@ async function servesOnThisMachine(way: keyof typeof ways): Promise<void> {
   expect(stdout).toMatch(isServing);
 }
 
-describe('on this machine, a server runs after installing', () => {
+describeInLongForm('on this machine, a server runs after installing', () => {
   test('the tarball', () => servesOnThisMachine('the tarball'));
-  itInLongForm('a git URL', () => servesOnThisMachine('a git URL'));
+  test('a git URL', () => servesOnThisMachine('a git URL'));
 });
 
 test('under systemd, farm init --yes configures the interface and starts the service', async () => {

@@ -1,6 +1,7 @@
 // Tests /hpc on a real kernel: a node mounts it from a local process, and shells read and write it.
 import { beforeAll, describe, expect, it, vi } from 'vitest';
 import { farm, waitForNodes } from '../../support/farm-under-test.ts';
+import { itInLongForm } from '../../support/long-form.ts';
 import type { ThreeNodes } from '../../support/three-nodes.ts';
 
 /**
@@ -95,7 +96,7 @@ export function hpcWorks(nodes: () => ThreeNodes): void {
       expect(await n1('tail -n 1 /run/hpc-node.out')).toMatch(/hpc\.refused .*migration\.absent/);
     });
 
-    it('hangs no process when its server is killed, and recovers on restart', async () => {
+    itInLongForm('hangs no process when its server is killed, and recovers on restart', async () => {
       await n1('kill -9 $(cat /run/hpc-node.pid)');
       const took = await n1(
         's=$(date +%s); ls -l / > /dev/null 2>&1; ls /test-hpc > /dev/null 2>&1; echo $(( $(date +%s) - s ))',

@@ -103,7 +103,7 @@ export function mfsWorks(nodes: () => ThreeNodes): void {
       expect(await n2('ls -1 /tmp/d; cat /tmp/d/j; rm -r /tmp/d')).toBe('h\ni\nj\nthird, longer than that');
     });
 
-    it('transfers large files both ways, and mv between nodes falls back to copying', async () => {
+    itInLongForm('transfers large files both ways, and mv between nodes falls back to copying', async () => {
       const sum = await n1(
         'dd if=/dev/urandom of=/tmp/large bs=64k count=64 2> /dev/null; cp /tmp/large /test-mfs/2/tmp/large; sha256sum < /tmp/large',
       );
@@ -113,7 +113,7 @@ export function mfsWorks(nodes: () => ThreeNodes): void {
       expect(await n1('sha256sum < /tmp/back')).toBe(sum);
     });
 
-    it('lets both nodes write to different parts of one file', async () => {
+    itInLongForm('lets both nodes write to different parts of one file', async () => {
       const writer = (which: number, path: string) =>
         `i=0; while [ $i -lt 20 ]; do printf "%07d\\n" $((i + 100 * ${which})) | dd of=${path} bs=8 seek=$((i * 2 + ${which})) conv=notrunc 2> /dev/null; i=$((i + 1)); done`;
       await n2(': > /tmp/both');

@@ -7,7 +7,7 @@ export function migrationWorks(nodes: () => ThreeNodes): void {
   const n1 = (line: string, seconds?: number) => nodes().on('n1', line, seconds);
 
   describe('mosrun', () => {
-    it('behaves like the program itself to its caller', async () => {
+    itInLongForm('behaves like the program itself to its caller', async () => {
       expect(
         await n1(
           'echo word | mosrun sh -c "read x; echo got \\$x; echo bad >&2; exit 7" 2>/run/errors; echo status $?; cat /run/errors',
