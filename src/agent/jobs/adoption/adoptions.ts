@@ -28,9 +28,9 @@ import { type Locks, openLocks } from './locks.ts';
 import { describePermitted, inBoth, namedBy, noPermittedNode } from './permitted-nodes.ts';
 import { ancestorsOf, type PlainProcess } from './plain-process.ts';
 import { Programs } from './programs.ts';
-import { createStayRevoker, type Stay } from './revocation.ts';
+import { createStayRevoker, type RevocableStay } from './revocation.ts';
 import { findRecords, readAdoptionRecord } from './state-files.ts';
-import { describeStay } from './stay-text.ts';
+import { describeStay } from './stay/text.ts';
 
 /** A host that asks to move a guest learns of a refusal that comes within this time. */
 const refusalWaitMs = 1000;
@@ -61,7 +61,7 @@ export class Adoptions {
   private readonly locks: Locks;
   private readonly busy: Candidates;
   private readonly placement: JobPlacement;
-  private readonly revokeStays: (stays: readonly Stay[]) => void;
+  private readonly revokeStays: (stays: readonly RevocableStay[]) => void;
   /** The processes that must stay at home for now, with their descendants. */
   readonly pinned = new Set<number>();
   private placer: Placer | undefined;
@@ -112,7 +112,7 @@ export class Adoptions {
     serveCall(this.node.link, moveOnCall, (from, request) => {
       const { job } = request;
       const one = this.find(job);
-      if (one?.record.node !== from) throw new FarmError('job.unknown', `job ${job} does not run on node ${from}`);
+      if (one?.stay.node !== from) throw new FarmError('job.unknown', `job ${job} does not run on node ${from}`);
       return this.moveOn(one, request);
     });
     this.placement.start();
@@ -130,7 +130,7 @@ export class Adoptions {
       this.recallWithoutConsent(one);
       this.recallIfLosing(one);
       void one.checkCpuLimit();
-      if (!hasEnded || one.record.node !== undefined || one.goingTo !== undefined) continue;
+      if (!hasEnded || !one.isHome || one.goingTo !== undefined) continue;
       one.forget();
       one.prospect.noteExit();
       this.busy.forget(pid);
@@ -178,7 +178,7 @@ export class Adoptions {
       const { host } = one;
       this.busy.noteLeaving(one);
       await one.move({ to, reason, offerOf: (process) => placer.offerOf(this.busy.jobOf(one, process), reason, host) });
-      if (one.record.node !== undefined) this.busy.forget(one.record.pid);
+      if (!one.isHome) this.busy.forget(one.record.pid);
       return undefined;
     } catch (error) {
       return error;
@@ -211,11 +211,11 @@ export class Adoptions {
   }
 
   away(): readonly AdoptedProcess[] {
-    return [...this.known.values()].filter(({ record }) => record.node !== undefined);
+    return [...this.known.values()].filter(({ isHome }) => !isHome);
   }
 
-  stays(processes = this.away()): readonly Stay[] {
-    return processes.flatMap(({ record: { node, deputy }, status }) =>
+  stays(processes = this.away()): readonly RevocableStay[] {
+    return processes.flatMap(({ record: { deputy }, stay: { node, status } }) =>
       node === undefined || status?.isNodeLost ? [] : [{ node, deputy }],
     );
   }
@@ -246,7 +246,8 @@ export class Adoptions {
     const job = this.options.jobs.startedAs(pid);
     // mosrun is about to become a job, or is the deputy of a self-contained one.
     if (job === undefined && mosrunNames.includes(process.name)) return undefined;
-    const { record, status, goingTo, asked } = one;
+    const { record, goingTo, asked } = one;
+    const { status } = one.stay;
     const node = one.host ?? this.node.self;
     const obstacles = one.blockersOf(process);
     const isFree = obstacles.length === 0 && status === undefined;
@@ -303,7 +304,7 @@ export class Adoptions {
   }
 
   private isAway(pid: number): boolean {
-    return this.known.get(pid)?.record.node !== undefined;
+    return this.known.get(pid)?.isHome === false;
   }
 
   /** Returns undefined if the process has ended, or adoption is off and no mosrun has started it. */
@@ -320,7 +321,7 @@ export class Adoptions {
 
   /** Returns the balancer's choice for a process, or why it stays. */
   private choose(one: AdoptedProcess, process: PlainProcess): number | string | undefined {
-    if (one.record.node !== undefined) return `it runs on node ${one.record.node}, whose balancer decides`;
+    if (!one.isHome) return `it runs on node ${one.stay.node}, whose balancer decides`;
     if (this.busy.lacksPermittedNode(one)) return noPermittedNode;
     const job = this.busy.jobOf(one, process);
     return this.placer?.choose({ ...job, allowed: inBoth(job.allowed, one.permittedNodes()) });
@@ -350,19 +351,14 @@ export class Adoptions {
   }
 
   private notesOf(one: AdoptedProcess, hold: Hold | undefined): readonly string[] {
-    const {
-      record: { pid, node },
-      status,
-      lastReason,
-      hasLeftForFiles,
-      isUnprotected,
-    } = one;
+    const { pid } = one.record;
+    const { node, status, reservation } = one.stay;
     if (status !== undefined && node !== undefined)
       return describeStay({
         node,
         status,
-        hasLeftForFiles,
-        isProtected: !isUnprotected,
+        hasLeftForFiles: reservation?.offer.job.traffic.node === node,
+        isProtected: !one.isUnprotected,
         isUntrusted: one.isOnUntrustedNode,
         consent: consentFor(one.consent(), node),
       });
@@ -378,7 +374,7 @@ export class Adoptions {
       : undefined;
     const unfit = [...one.unfitNodes()].slice(0, maxUnfitNotes).map(([id, why]) => `it avoids node ${id}: ${why}`);
     const hint = hold?.isUnsuited || isSlowAway || one.needsConsent ? otherWaysHint : undefined;
-    return [lastReason, waits, memory, trips, ...unfit, hint].filter((note) => note !== undefined);
+    return [one.lastReason, waits, memory, trips, ...unfit, hint].filter((note) => note !== undefined);
   }
 
   private protectionOf(one: AdoptedProcess): HpcJob['protection'] {
@@ -406,13 +402,10 @@ export class Adoptions {
    */
   private recallFromUntrusted(): void {
     if (this.placer === undefined) return;
-    const misplaced = this.away().filter(
-      ({ isOnUntrustedNode, status }) => isOnUntrustedNode && status?.phase === 'away',
-    );
-    for (const { id, goingTo, isUnprotected, status } of misplaced)
-      if (goingTo === undefined && (!isUnprotected || (status?.memory ?? 0) < freemem()))
-        void this.move(id, this.node.self, 'bring');
-    this.revokeStays(this.stays(misplaced.filter(({ status }) => status?.isProtected === true)));
+    const misplaced = this.away().filter((one) => one.isOnUntrustedNode && one.stay.status?.phase === 'away');
+    for (const one of misplaced)
+      if (one.goingTo === undefined && hasRoomAtHome(one)) void this.move(one.id, this.node.self, 'bring');
+    this.revokeStays(this.stays(misplaced.filter(({ stay }) => stay.status?.isProtected === true)));
   }
 
   /**
@@ -420,16 +413,21 @@ export class Adoptions {
    * does not fit into its home is safer where it is.
    */
   private recallWithoutConsent(one: AdoptedProcess): void {
-    const { host, isUnprotected, goingTo, status } = one;
+    const { host, isUnprotected, goingTo } = one;
     if (host === undefined || !isUnprotected || goingTo !== undefined || one.hasConsentFor(host)) return;
-    if (this.placer !== undefined && (status?.memory ?? 0) < freemem()) void this.move(one.id, this.node.self, 'bring');
+    if (this.placer !== undefined && hasRoomAtHome(one)) void this.move(one.id, this.node.self, 'bring');
   }
 
   /** Ends a stay that costs this node more than it saves, unless its user wants the process there. */
   private recallIfLosing(one: AdoptedProcess): void {
-    const { prospect, goingTo, record, host, status, isUnprotected } = one;
+    const { prospect, goingTo, record, host } = one;
     if (!prospect.account?.isLosing || goingTo !== undefined || host === undefined) return;
     if (host === record.chosenNode || this.locks.has(record.pid)) return;
-    if (!isUnprotected || (status?.memory ?? 0) < freemem()) void this.move(one.id, this.node.self, 'slower');
+    if (hasRoomAtHome(one)) void this.move(one.id, this.node.self, 'slower');
   }
+}
+
+/** A protected process has kept its memory at home. */
+function hasRoomAtHome({ isUnprotected, stay }: AdoptedProcess): boolean {
+  return !isUnprotected || (stay.status?.memory ?? 0) < freemem();
 }

@@ -165,7 +165,7 @@ export class Candidates {
       id: one.id,
       home: self,
       cpu,
-      memory: one.status?.memory || process.memory,
+      memory: one.stay.status?.memory || process.memory,
       sentBytes: one.prospect.bytesOf(process),
       dirtyRate: Number.POSITIVE_INFINITY, // it is frozen for the whole copy
       traffic,
@@ -216,7 +216,7 @@ export class Candidates {
     const isDaemon = originOf(process) === 'system' && !this.options.jobs.of(process.pid);
     const one = isDaemon ? undefined : this.options.track(process);
     if (one === undefined) this.young.forget(process.pid);
-    if (one === undefined || one.host !== undefined || one.status?.isNodeLost) return;
+    if (one === undefined || one.host !== undefined || one.stay.status?.isNodeLost) return;
     const found = { one, process, job: this.jobOf(one, process), isBlocked: one.blockersOf(process).length > 0 };
     this.found.set(process.pid, found);
     one.prospect.observe(process, one.usedMs(process), () => {

@@ -36,7 +36,7 @@ import {
   whyDeputyIsUnavailable,
 } from './deputy-program.ts';
 import { trapsCpuid, whyCpuIsUnfit } from './refusals.ts';
-import type { Stay } from './revocation.ts';
+import type { RevocableStay } from './revocation.ts';
 import {
   findRecords,
   type GuestRecord,
@@ -129,7 +129,7 @@ export class Guests {
     return this.all.size;
   }
 
-  stays(): readonly Stay[] {
+  stays(): readonly RevocableStay[] {
     return [...this.all].map(({ job, deputy }) => ({ node: job.home, deputy }));
   }
 

@@ -81,7 +81,7 @@ export class JobPlacement {
   }
 
   private isDue(one: AdoptedProcess): boolean {
-    if (one.record.node !== undefined || one.goingTo !== undefined || one.backoffUntil > this.node.now()) return false;
+    if (!one.isHome || one.goingTo !== undefined || one.backoffUntil > this.node.now()) return false;
     const name = one.read()?.name;
     return name !== undefined && !mosrunNames.includes(name);
   }

@@ -5,7 +5,7 @@ import { type ProcessId, signalProcess } from './deputy-program.ts';
 /** A node that cooperates returns a process in this time. Afterwards the process goes on only if it is protected. */
 const returnTimeoutMs = 10_000;
 
-export interface Stay {
+export interface RevocableStay {
   /** The other node. */
   readonly node: number;
   readonly deputy: ProcessId | undefined;
@@ -15,7 +15,7 @@ export interface Stay {
 export function createStayRevoker(
   isRevoked: (node: number) => boolean,
   now: () => number,
-): (stays: readonly Stay[]) => void {
+): (stays: readonly RevocableStay[]) => void {
   let revokedAt = new Map<number, number>();
   return (stays) => {
     const revoked = stays.filter(({ node }) => isRevoked(node));

@@ -157,7 +157,7 @@ export class FrozenTree {
 
   /** Returns the processes whose deputies trace them at home. */
   private followed(): readonly AdoptedProcess[] {
-    return this.processes().filter(({ record }) => record.node === undefined && isRunning(record.deputy));
+    return this.processes().filter(({ isFollowed }) => isFollowed);
   }
 }
 

@@ -183,7 +183,7 @@ export class OrdinaryCheckpoints {
   private async forgetEnded(): Promise<void> {
     this.noteStays();
     for (const [id, job] of this.known) {
-      for (const one of job.away) if (one.record.node === undefined && !one.isLost) job.away.delete(one);
+      for (const one of job.away) if (one.isHome && !one.isLost) job.away.delete(one);
       if (this.busy.has(id) || isRunning(job.record) || [...job.away].some(({ isLost }) => !isLost)) continue;
       this.known.delete(id);
       job.forget();

@@ -1,5 +1,5 @@
 // Describes the stay of an adopted process, for `why`.
-import type { DeputyStatus } from './state-files.ts';
+import type { DeputyStatus } from '../state-files.ts';
 
 export interface StayFacts {
   readonly node: number;

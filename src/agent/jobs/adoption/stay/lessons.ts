@@ -1,0 +1,89 @@
+// What a process learns from its stays and its failed moves: how long it pauses, what its trips cost, and whether it
+// can be protected. Pure.
+import type { MoveReason } from '../../../../cluster/balancing/situation.ts';
+import type { DeputyStatus } from '../state-files.ts';
+
+/** The balancer skips a process for this long after a failure or a stay that did not pay, doubling each time. */
+const backoffMs = { first: 2000, most: 600_000 };
+/** The delay of a stay's trips is remembered with a half-life of ten such stays, since programs have phases. */
+const tripMemory = { stays: 10, maxHalfLifeMs: 120_000 };
+/** CPU time from which a stay without an account was worth its two moves. */
+const usefulStayMs = 5000;
+/** A process that could not be protected is tried again after this long, doubling each time. It may have changed. */
+const protectionRetryMs = 30_000;
+
+export interface Lessons {
+  /** The failed moves and useless stays since the last stay that paid. */
+  readonly setbacks: number;
+  readonly backoffUntil: number;
+  /** The overhead of its last stay per CPU time, and when that ended. */
+  readonly trips: { readonly ratio: number; readonly at: number; readonly halfLifeMs: number };
+  readonly protectionFailures: number;
+  readonly protectionRetryAt: number;
+}
+
+/** What the account of a stay says at its end. Only the stays that are to relieve their home's CPUs have one. */
+export interface Verdict {
+  readonly isLosing: boolean;
+  /** True if the stay gives the process no reason to wait. */
+  readonly mayLeave: boolean;
+}
+
+export const noLessons: Lessons = {
+  setbacks: 0,
+  backoffUntil: 0,
+  trips: { ratio: 0, at: 0, halfLifeMs: 1 },
+  protectionFailures: 0,
+  protectionRetryAt: 0,
+};
+
+export function nextPauseMs({ setbacks }: Lessons): number {
+  return Math.min(backoffMs.most, backoffMs.first * 2 ** setbacks);
+}
+
+export function backOff(lessons: Lessons, now: number): Lessons {
+  return { ...lessons, backoffUntil: now + nextPauseMs(lessons), setbacks: lessons.setbacks + 1 };
+}
+
+export function postponeProtection(lessons: Lessons, now: number): Lessons {
+  const count = lessons.protectionFailures;
+  return { ...lessons, protectionFailures: count + 1, protectionRetryAt: now + protectionRetryMs * 2 ** count };
+}
+
+/** Returns the time that the process is expected to lose by trips, per CPU time. */
+export function tripRatio({ trips: { ratio, at, halfLifeMs } }: Lessons, now: number): number {
+  return ratio * 2 ** ((at - now) / halfLifeMs);
+}
+
+export function isCpuUnfit(status: DeputyStatus | undefined): boolean {
+  return status?.reasonCode === 'instruction';
+}
+
+/** A stay in which the process has left its home. */
+export interface FinishedStay {
+  readonly status: DeputyStatus;
+  readonly verdict: Verdict | undefined;
+  /** The reason of the move that was in progress at its end. */
+  readonly endedBy: MoveReason | undefined;
+}
+
+export function learnFromStay(lessons: Lessons, stay: FinishedStay, now: number): Lessons {
+  const { cpuMs, overheadMs } = stay.status;
+  const trips = {
+    ratio: mayHaveBeenSlow(stay) ? overheadMs / Math.max(cpuMs, overheadMs / 10, 1) : 0,
+    at: now,
+    halfLifeMs: Math.min(tripMemory.maxHalfLifeMs, tripMemory.stays * Math.max(1, cpuMs + overheadMs)),
+  };
+  return mayLeaveAgain(stay) ? { ...lessons, trips, setbacks: 0 } : backOff({ ...lessons, trips }, now);
+}
+
+/** Without a verdict, only its trips tell how a stay went. */
+function mayHaveBeenSlow({ status, verdict, endedBy }: FinishedStay): boolean {
+  return endedBy === 'slower' || (verdict === undefined && !isCpuUnfit(status));
+}
+
+/** A process that its user has placed waits even after an instruction, since it goes to the same node again. */
+function mayLeaveAgain({ status, verdict }: FinishedStay): boolean {
+  if (verdict === undefined) return status.cpuMs >= usefulStayMs;
+  return verdict.mayLeave || isCpuUnfit(status);
+}
