@@ -17,7 +17,7 @@
 // --settings YAML  a line for farm.yaml, such as 'nfs: { processes: 2 }'
 // --reads, --writes  requests per second of the slow disk; 0 is no limit
 // --seconds N      scales the loads that run for a time; default 2, and 6 in the lab
-// --warm N         repeats unpack, status and save for N seconds before they count, for Node.js's compiler; default 0
+// --warm N         repeats unpack, status, save and large for N seconds first, for Node.js's compiler; default 0
 // --keep           keeps the logs
 // --smoke          small loads on a small image and no slow disk; fails if a call does
 import { join, resolve } from 'node:path';

@@ -5,6 +5,7 @@ import { nextTick } from 'node:process';
 import type { BufferPool } from '../../base/buffer-pool.ts';
 import { ByteWriter } from '../../base/bytes.ts';
 import { errorMessage, WireError } from '../../base/errors.ts';
+import { readInto } from '../../base/network/read-into.ts';
 import { CallsInFlight, CountedCall } from './calls-in-flight.ts';
 import type { RpcLimits } from './limits.ts';
 import type { Reply, Tail } from './message.ts';
@@ -47,20 +48,22 @@ export class Connection {
   private flushing = false;
   private ending = false;
 
-  constructor(socket: Socket, limits: RpcLimits, events: ConnectionEvents, buffers?: BufferPool) {
-    this.socket = socket;
+  constructor(accepted: Socket, limits: RpcLimits, events: ConnectionEvents, buffers?: BufferPool) {
     this.limits = limits;
     this.events = events;
     this.records = new RecordReader(limits.recordBytes, buffers);
     this.inFlight = new CallsInFlight(limits, () => this.pump());
-    socket.setNoDelay(true);
-    socket.setKeepAlive(true, 60_000);
-    socket.setTimeout(limits.idleTime, () => this.closeIfIdle());
-    socket.on('data', (chunk: Buffer) => {
+    const receive = (chunk: Buffer) => {
       if (this.ending) return; // the client retransmits after reconnecting
       this.records.push(chunk);
       this.pump();
-    });
+    };
+    const room = () => this.records.room();
+    const socket = buffers === undefined ? accepted.on('data', receive) : readInto(accepted, { room, receive });
+    this.socket = socket;
+    socket.setNoDelay(true);
+    socket.setKeepAlive(true, 60_000);
+    socket.setTimeout(limits.idleTime, () => this.closeIfIdle());
     socket.on('drain', () => this.pump());
     this.closed = new Promise((resolve) => socket.on('close', () => resolve()));
     socket.resume(); // the socket may have been paused before it was handed over
@@ -110,7 +113,7 @@ export class Connection {
     }
     const full = this.isFull();
     this.flush();
-    if (!full) this.socket.resume();
+    if (!full || this.ending) this.socket.resume();
     else {
       this.socket.pause();
       // No 'drain' fires if the kernel accepted everything, so reschedule after other connections have run.

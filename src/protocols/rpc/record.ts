@@ -30,7 +30,7 @@ export class RecordReader {
   private slices: Buffer[] = [];
   private length = 0;
   private readonly pool: BufferPool | undefined;
-  /** The pooled buffer into which the current record is copied as it arrives. */
+  /** The pooled buffer into which the current record goes as it arrives. */
   private target: Buffer | undefined;
   private readonly pooled = new WeakMap<Buffer, Buffer>();
 
@@ -45,6 +45,11 @@ export class RecordReader {
       this.chunk = chunk;
       this.at = 0;
     } else this.chunks.push(chunk);
+  }
+
+  /** Returns the unfilled part of a large record. A chunk that is received at its start needs no copy. */
+  room(): Buffer | undefined {
+    return this.chunk === undefined ? this.target?.subarray(this.length, this.length + this.fragmentLeft) : undefined;
   }
 
   /** Returns the next whole record; undefined if more chunks are needed. */
@@ -88,7 +93,7 @@ export class RecordReader {
   private readFragment(chunk: Buffer): void {
     const available = Math.min(this.fragmentLeft, chunk.length - this.at);
     if (this.target === undefined) this.slices.push(chunk.subarray(this.at, this.at + available));
-    else chunk.copy(this.target, this.length, this.at, this.at + available);
+    else if (chunk.buffer !== this.target.buffer) chunk.copy(this.target, this.length, this.at, this.at + available);
     this.length += available;
     this.fragmentLeft -= available;
     this.advance(available);

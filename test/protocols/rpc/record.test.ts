@@ -117,3 +117,19 @@ test('a large record keeps its pooled memory until it is released', () => {
   expect(third.buffer).toBe(first.buffer);
   expect([second.toString(), third.toString()]).toEqual(['b'.repeat(100_000), 'c'.repeat(100_000)]);
 });
+
+test('a large record offers its unfilled part, unless earlier chunks are still waiting', () => {
+  const records = new RecordReader(1 << 20, new BufferPool());
+  const stream = fragment(Buffer.alloc(100_000, 'a'), true);
+  records.push(stream.subarray(0, 10_004));
+  expect(records.next()).toBeUndefined();
+  records.push(stream.subarray(10_004, 20_004));
+  expect(records.room()).toBeUndefined();
+  expect(records.next()).toBeUndefined();
+  const room = records.room() ?? Buffer.alloc(0);
+  records.push(room.fill('b'));
+  const record = records.next();
+  expect(record?.toString()).toBe('a'.repeat(20_000) + 'b'.repeat(80_000));
+  expect(record?.buffer).toBe(room.buffer);
+  expect(records.room()).toBeUndefined();
+});
