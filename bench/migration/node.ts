@@ -13,6 +13,7 @@ import { Hosting } from '../../src/agent/jobs/self-contained/job/hosting.ts';
 import type { Attach, AttachedStreams } from '../../src/agent/jobs/self-contained/job/types.ts';
 import { MigrationDriver } from '../../src/agent/jobs/self-contained/migration/driver.ts';
 import type { MigrationStats } from '../../src/agent/jobs/self-contained/migration/outgoing-migration.ts';
+import { openTrust } from '../../src/agent/sealed/peer-trust.ts';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { startLink } from '../../src/cluster/link/tls-link.ts';
 import { defaultJobOptions, initialJobMetadata } from '../../src/cluster/messages/job-metadata.ts';
@@ -66,6 +67,7 @@ const node: ThisNode = {
   self,
   link,
   versions,
+  trust: openTrust,
   now,
   log,
   member: () => undefined,

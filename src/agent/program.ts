@@ -3,12 +3,13 @@
 import { parseArgs } from 'node:util';
 import { errorMessage, FarmError, systemCode } from '../base/errors.ts';
 import { readJson } from '../base/fields.ts';
-import { Agent, agentVersion } from './daemon.ts';
+import { startAgent } from './daemon.ts';
 import { openAgentLog } from './log.ts';
 import { isFilesThread, serveFilesThread } from './mfs/files-thread.ts';
 import { isTakeOverThread, runTakeOverThread } from './reports/take-over-watch.ts';
 import { defaultSocketPath, readSettings, usage } from './settings/settings.ts';
 import { fetchAgentStatus, printStatus, readStatus } from './status.ts';
+import { agentVersion } from './wiring.ts';
 
 /** Invalid settings, key or map: a restart will not help. */
 const configErrorStatus = 2;
@@ -44,9 +45,9 @@ async function runDaemon(args: readonly string[], onStarted: () => void): Promis
   });
   process.on('SIGHUP', () => {}); // the map is polled anyway, so just survive SIGHUP
   for (;;) {
-    const agent = await Agent.start(readSettings(args), log).finally(onStarted);
+    const agent = await startAgent(readSettings(args), log).finally(onStarted);
     const failure = await Promise.race([stopped, agent.failed]);
-    if (failure === undefined) await Promise.all([agent.evacuateGuests(), agent.recallLentMemory()]);
+    if (failure === undefined) await agent.prepareShutdown();
     await agent.stop();
     if (failure === undefined) break;
     if (failure.code !== 'agent.restart') throw failure;

@@ -141,6 +141,7 @@ function machineOf(node: NodeStatus, now: number): Machine {
   const facts = isReporting(node) ? node.cluster?.facts : undefined;
   const flags: string[] = flagNames.filter((name) => facts?.flags[name] === true);
   if (stage === 'up' && agent?.takesJobs === false) flags.push('nojobs');
+  if (stage === 'up' && agent?.lacksCriu) flags.push('nocriu');
   return {
     id,
     address,

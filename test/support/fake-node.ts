@@ -3,6 +3,7 @@
 import type { ThisNode } from '../../src/agent/jobs/node/this-node.ts';
 import { Hosting } from '../../src/agent/jobs/self-contained/job/hosting.ts';
 import type { Attach } from '../../src/agent/jobs/self-contained/job/types.ts';
+import { openTrust } from '../../src/agent/sealed/peer-trust.ts';
 import type { Versions } from '../../src/cluster/messages/job-metadata.ts';
 import { FakeEngine, type FakeJobCluster, fakeAttach } from './fake-engine.ts';
 import { FakeLinks } from './fake-links.ts';
@@ -21,6 +22,7 @@ export function fakeNode(self: number, more: Partial<ThisNode> = {}): ThisNode {
     self,
     link: new FakeLinks().of(self),
     versions,
+    trust: openTrust,
     member: () => undefined,
     others: () => [],
     now: () => 0,

@@ -15,7 +15,7 @@ import { startMigration } from '../../src/agent/jobs/start.ts';
 import { watchAlwaysOnFile } from '../../src/agent/membership/file-watchers.ts';
 import { startMembership } from '../../src/agent/membership/member.ts';
 import { ownFacts } from '../../src/agent/own-facts.ts';
-import { linkGuard } from '../../src/agent/sealed/link-guard.ts';
+import { openTrust, sealedTrust } from '../../src/agent/sealed/peer-trust.ts';
 import { openState } from '../../src/agent/settings/persistent-state.ts';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { errorMessage } from '../../src/base/errors.ts';
@@ -56,20 +56,14 @@ const own = ownFacts({ state, flags: way.flags, sampler, guests: () => guests(),
 const refuse = (reason: string) => log('warn', 'refused', { reason });
 const readSeal = () => JSON.parse(readFileSync('/tmp/seal.json', 'utf8'));
 const seal = existsSync('/tmp/seal.json') ? sealOf(id, readSeal, log) : undefined;
-if (seal !== undefined) setInterval(() => void seal.keys.refresh(), 200);
+const trust = seal === undefined ? openTrust : sealedTrust(seal.keys, seal.logins);
+setInterval(trust.refresh, 200);
 const { table, announce } = await startMembership({
   ...{ cluster: 'farm', port: 5428, interval: isBalancing ? 1000 : 200, self, incarnation: state.get().incarnation },
   ...{ map, keys, facts: isBalancing ? own.measure : own.facts, refuse, onChange() {}, log },
-  pairKeys: seal?.keys,
+  pairKeys: trust.link?.keys,
 });
-const link = await startLink({
-  self,
-  map,
-  keys,
-  refuse,
-  log,
-  seal: seal && { keys: seal.keys, guard: linkGuard(seal.logins) },
-});
+const link = await startLink({ self, map, keys, refuse, log, seal: trust.link });
 const handlers = new Map<string, Parameters<typeof link.serve>[1]>();
 const serve = link.serve.bind(link);
 link.serve = (purpose, handler) => {
@@ -80,7 +74,7 @@ link.serve = (purpose, handler) => {
 const alwaysOn = await watchAlwaysOnFile(log, '/tmp/always-on');
 setInterval(() => void alwaysOn.poll(), 200);
 const migration = await startMigration({
-  ...{ self, incarnation: state.get().incarnation, map, names: () => new Map(), keys, table, state, link, refuse, log },
+  ...{ self, incarnation: state.get().incarnation, map, names: () => new Map(), table, state, link, log },
   ...{
     sampler,
     measures: own.measures,
@@ -91,7 +85,7 @@ const migration = await startMigration({
     server: '127.0.0.1',
     homeLost: 'kill',
   },
-  ...{ seal, adopt: 'all', alwaysOn: () => alwaysOn.addresses, eviction: way, announce, report() {} },
+  ...{ trust, adopt: 'all', alwaysOn: () => alwaysOn.addresses, eviction: way, announce, report() {} },
 });
 const { source } = migration;
 ({ guests } = migration);

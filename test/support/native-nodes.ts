@@ -13,6 +13,7 @@ import {
   readFileSync,
   realpathSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -39,6 +40,8 @@ export interface NativeOptions {
   readonly visitSeconds?: number;
   /** Seals the nodes. Their server's state is then the file `seal.json` in `shared`. */
   readonly seal?: SealState;
+  /** Makes `criu` fail on all nodes. */
+  readonly lacksCriu?: boolean;
   /** The share of a host CPU that each node may use. Default: no limit. */
   readonly cpu?: number;
   /** The number of CPUs that each balancer believes its node to have. Default: 1. */
@@ -94,6 +97,7 @@ export async function startNativeNodes(options: NativeOptions = {}): Promise<Nat
     writeFileSync(join(shared, 'bin', name), commandScript, { mode: 0o755 });
   for (const name of ['mosrun', 'nomig'])
     writeFileSync(join(shared, 'bin', name), readFileSync(join(top, 'src/agent/tools/mosrun')), { mode: 0o755 });
+  if (options.lacksCriu) symlinkSync('/bin/false', join(shared, 'bin', 'criu'));
   copyFileSync(join(shared, 'bin', 'mosrun'), join(shared, 'mosrun'));
   mkdirSync(join(shared, 'checkpoints'));
   await bundle(pathToFileURL(join(top, 'test/support/native-agent.ts')), join(shared, 'agent.mjs'));

@@ -1,6 +1,5 @@
 // The seal of one node, with the server's real answers but without HTTP or tunnels.
 import { Logins } from '../../src/agent/sealed/logins.ts';
-import type { NodeSeal } from '../../src/agent/sealed/node-seal.ts';
 import { PairKeyCache } from '../../src/agent/sealed/pair-key-cache.ts';
 import { FarmError } from '../../src/base/errors.ts';
 import type { Log } from '../../src/base/log.ts';
@@ -18,7 +17,7 @@ export interface SealState {
 
 const secret = Buffer.from('the secret of the server');
 
-export function sealOf(self: number, state: () => SealState, log: Log, now?: () => number): NodeSeal {
+export function sealOf(self: number, state: () => SealState, log: Log, now?: () => number) {
   async function ask(path: string): Promise<string> {
     const { pathname, searchParams } = new URL(path, 'http://server');
     const { boots, logins, trusted = [], isDown } = state();

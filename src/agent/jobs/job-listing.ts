@@ -1,4 +1,4 @@
-// Describes this home node's jobs for `farm job` and why(1).
+// Describes self-contained jobs for `farm job`, /hpc and why(1).
 
 import {
   type JobListed,
@@ -7,9 +7,11 @@ import {
   maxListedArgs,
 } from '../../cluster/messages/server/jobs.ts';
 import type { HpcJob } from '../hpc/info.ts';
+import type { HpcGuest } from '../hpc/job-files.ts';
 import { commandOf } from './mosrun/job-ids.ts';
 import type { HomeJob } from './self-contained/home/home-table.ts';
 import type { JobTracker } from './self-contained/home/job-tracker.ts';
+import type { HostedJob } from './self-contained/job/hosted.ts';
 
 /** Describes a job for the server. */
 export function toListedJob({ spec, node, news, checkpoint, options, state, began, since, moves }: HomeJob): JobListed {
@@ -76,6 +78,11 @@ export function hpcJob(job: HomeJob, self: number, tracker: Pick<JobTracker, 'as
     protection: node === self ? undefined : checkpoint === undefined ? 'unprotected' : 'protected',
     saved: describeCheckpoints(jobOptions.checkpoint, checkpoint, unsaved),
   };
+}
+
+export function toHpcGuest({ job, memory, usedBefore, usedHere, moves }: HostedJob): HpcGuest {
+  const { home, deputy, uid, gid, args } = job.spec;
+  return { pid: job.pid, home, deputy, uid, gid, command: commandOf(args), memory, used: usedBefore + usedHere, moves };
 }
 
 /** `every`: checkpoint interval in minutes (mosrun -A). */

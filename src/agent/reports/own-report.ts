@@ -20,6 +20,7 @@ export type OwnPart = Pick<
   | 'missingMounts'
   | 'linkSpeed'
   | 'takesJobs'
+  | 'lacksCriu'
   | 'people'
   | 'jobs'
   | 'cpus'

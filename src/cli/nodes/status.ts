@@ -133,9 +133,8 @@ function loadCells({ stage, cluster, agent }: NodeStatus): readonly [string, str
   if (cluster === undefined || cluster.state !== 'alive' || stage === 'off' || stage === 'silent')
     return ['-', '-', '-'];
   const { measures, flags } = cluster.facts;
-  const flagText = [...flagNames.filter((name) => flags[name]), ...(agent?.takesJobs === false ? ['nojobs'] : [])].join(
-    ',',
-  );
+  const limits = [...(agent?.takesJobs === false ? ['nojobs'] : []), ...(agent?.lacksCriu ? ['nocriu'] : [])];
+  const flagText = [...flagNames.filter((name) => flags[name]), ...limits].join(',');
   if (measures === undefined) return ['-', '-', flagText];
   const { usable, total } = measures.memory;
   return [

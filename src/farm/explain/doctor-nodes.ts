@@ -70,7 +70,14 @@ function problemOf(
       remedy: `to see why, run on the node: systemctl status ${unit}`,
     };
   const slow = slowLinkWarning(agent);
-  return slow === undefined
-    ? undefined
-    : { says: slow, remedy: 'if the network card and the switch support gigabit, try another cable or another port' };
+  if (slow !== undefined)
+    return {
+      says: slow,
+      remedy: 'if the network card and the switch support gigabit, try another cable or another port',
+    };
+  if (!agent.lacksCriu) return undefined;
+  return {
+    says: 'criu does not run there, so processes migrate, but self-contained jobs and checkpoints are refused',
+    remedy: 'if you need those, build the image with criu: packages: [criu]',
+  };
 }

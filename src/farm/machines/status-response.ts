@@ -21,6 +21,7 @@ const readAgent = objectSchema({
   image: optional(text),
   counts: inner({ unknown: integer, alive: integer, suspect: integer, dead: integer, left: integer }),
   takesJobs: optional(flag),
+  lacksCriu: optional(flag),
   linkSpeed: optional(integer),
   hardware: optional(inner(readHardware)),
   /** Number of logged-in users. */

@@ -44,6 +44,7 @@ it.each<[string, object, string]>([
     { system: 'degraded', failedUnits: ['a.mount', 'b.mount', 'c.mount', 'd.mount'] },
     'degraded, agent 0.1.0, failed: a.mount, b.mount, c.mount and more',
   ],
+  ['without criu', { system: 'running', lacksCriu: true }, 'running, agent 0.1.0'],
   ['with a gigabit NIC', { system: 'running', linkSpeed: 1000 }, 'running, agent 0.1.0'],
   [
     'with a NIC that has fallen back',

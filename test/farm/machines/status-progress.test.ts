@@ -46,3 +46,10 @@ test('a node that waits for the server is not stuck', () => {
   const { nodes } = withProgress(room('kernel', 'kernel'), new Set(['10.0.0.0']), 3_600_000);
   expect(nodeFindings(nodes, 3_600_000).map((finding) => finding.nodes)).toEqual([['n1']]);
 });
+
+test('tells what a node without criu cannot do', () => {
+  const nodes = [true, undefined].map((lacksCriu, index) => ({ name: `n${index}`, stage: 'up', agent: { lacksCriu } }));
+  expect(nodeFindings(nodes as NodeStatus[], 0).map(({ says }) => says)).toEqual([
+    'n0: criu does not run there, so processes migrate, but self-contained jobs and checkpoints are refused',
+  ]);
+});

@@ -23,6 +23,7 @@ import { pathsOf, planFile, readPlan, writeClaim } from '../../../src/features/n
 import { Planner, takePathsBack } from '../../../src/features/nfsd/planner.ts';
 import { standbyFile } from '../../../src/features/standby/records.ts';
 import { prepareStandby } from '../../../src/features/standby/sync.ts';
+import { fakeNode } from '../../support/fake-node.ts';
 import { haSetting } from '../../support/ha-chapter.ts';
 import { runCommand } from '../../support/run-command.ts';
 import { makeSmallFarm, makeSmallImage } from '../../support/small-farm.ts';
@@ -112,7 +113,7 @@ describe('a path of nfsd', () => {
 
   it('keeps its nodes from making checkpoints, which they could not restore', () => {
     const file = join(temporaryDirectory(), 'nfsd');
-    const refusal = () => checkpointRefusal({ whyNoCheckpoints: whyAgentIsShutOut(file) });
+    const refusal = () => checkpointRefusal(fakeNode(1, { whyNoCheckpoints: whyAgentIsShutOut(file) }));
     expect(refusal()).toBeUndefined();
     writeFileSync(file, '/home\n');
     expect(refusal()?.message).toContain('no checkpoints if its node mounts /home from nfsd');

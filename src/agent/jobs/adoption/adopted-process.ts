@@ -32,7 +32,7 @@ import { namedBy, permittedNodes, untrustedError } from './permitted-nodes.ts';
 import { type PlainProcess, readPlainProcess } from './plain-process.ts';
 import type { Programs } from './programs.ts';
 import { Prospect } from './prospect.ts';
-import { blockersOf, isGraphical, isWrittenByOthers, sealedBlockersOf } from './refusals.ts';
+import { blockersOf, isGraphical, isWrittenByOthers } from './refusals.ts';
 import { cancel, isRefusal, type Reservation, reserve } from './reservation.ts';
 import {
   type AdoptionRecord,
@@ -190,7 +190,7 @@ export class AdoptedProcess {
 
   /** Returns the other nodes that may have it at all; undefined stands for all. */
   permittedNodes(): ReadonlySet<number> | undefined {
-    const trusted = this.node.seal?.keys.trusted;
+    const trusted = this.node.trust.trusted();
     if (trusted === undefined) return undefined;
     const { pid, named, owner } = this.record;
     const given = [named, this.options.jobs.of(pid)?.named].filter((each) => each !== undefined);
@@ -206,7 +206,7 @@ export class AdoptedProcess {
 
   /** True while it computes on a node that, by the server's word, may not have it. */
   get isOnUntrustedNode(): boolean {
-    return this.host !== undefined && this.node.seal?.keys.hasAnswer === true && !this.isPermittedOn(this.host);
+    return this.host !== undefined && this.node.trust.isKnown() && !this.isPermittedOn(this.host);
   }
 
   /** Applies its limit on CPU time to the time used on all nodes, and logs its errors. */
@@ -243,7 +243,7 @@ export class AdoptedProcess {
       return [{ code: 'deputy', message, remedy: hint }];
     }
     const blockers = blockersOf(process, this.record.deputy?.pid, this.options.jobs.of(process.pid) !== undefined);
-    return this.node.seal === undefined ? blockers : [...sealedBlockersOf(process), ...blockers];
+    return [...this.node.trust.blockersOf(process), ...blockers];
   }
 
   /** Reads the deputy's status, and notices the end of a stay. */
@@ -363,7 +363,7 @@ export class AdoptedProcess {
     neededFeatures: readonly string[],
     process = this.readOrThrow(),
   ): Promise<Reservation> {
-    await this.node.seal?.keys.confirm();
+    await this.node.trust.confirm();
     this.requirePermitted(to);
     const { pid, name: command, uids, gids } = process;
     const [[uid = 0], [gid = 0]] = [uids, gids];
@@ -400,7 +400,7 @@ export class AdoptedProcess {
     const { awayMs, moves } = this.record;
     const attempt = this.record.attempt + 1;
     const request = [attempt, this.options.addressOf(to), port, key, awayMs, protectionNumbers[protection]];
-    if (directories !== undefined && this.node.seal === undefined) {
+    if (directories !== undefined && this.node.trust.sharesFiles) {
       const home = { id: this.node.self, directories: ownDirectories(this.node.versions.image) };
       request.push(...delegationWords(home, { id: to, directories }));
     }
@@ -440,8 +440,7 @@ export class AdoptedProcess {
     } finally {
       this.apply({ kind: 'asked' });
     }
-    const { uid } = reservation.identity;
-    const args = ['home', String(pid), String(start), ...(this.node.seal === undefined ? [] : [String(uid)])];
+    const args = ['home', String(pid), String(start), ...this.node.trust.deputyArgs(reservation.identity.uid)];
     if (this.isRequestWaiting())
       startRecordedDeputy(this.directory, args, (deputy) => this.save({ deputy })).once('exit', () =>
         this.noteDeputyExit(),

@@ -54,7 +54,7 @@ export class Candidates {
   constructor(node: ThisNode, options: CandidatesOptions) {
     this.node = node;
     this.options = options;
-    this.scanner = new ProcessScanner({ now: node.now, self: node.seal === undefined ? node.self : undefined });
+    this.scanner = new ProcessScanner({ now: node.now, self: node.trust.sharesFiles ? node.self : undefined });
   }
 
   /** Returns true if a process may leave now or in a moment. */
@@ -63,7 +63,7 @@ export class Candidates {
     this.isShortOfMemory = isShortOfMemory;
     this.crowdedCpus = crowdedCpus;
     const isOn = which !== 'off' || jobs.all().length > 0;
-    const isBusy = isComputing || (this.node.seal === undefined && networkRate() >= minNetworkRate);
+    const isBusy = isComputing || (this.node.trust.sharesFiles && networkRate() >= minNetworkRate);
     if (isOn && isBusy) this.scanner.scanIfDue();
     else this.scanner.forgetAll();
     this.update(isOn && isOverloaded && !isShortOfMemory);

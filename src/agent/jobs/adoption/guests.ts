@@ -116,7 +116,7 @@ export class Guests {
       const refusal = verdict(from, offer);
       if (unfit !== undefined) throw new FarmError('migrate.refused', `node ${this.node.self} cannot run it: ${unfit}`);
       if (refusal !== undefined) throw new FarmError('migrate.refused', refusalText(this.node.self, refusal));
-      const directories = this.takesFiles() ? ownDirectories(this.node.versions.image) : undefined;
+      const directories = this.node.trust.sharesFiles ? ownDirectories(this.node.versions.image) : undefined;
       return { port: await this.start(request), directories, cpuModel: this.cpuModel };
     });
     serveCall(this.node.link, cancelCall, (from, { key }) => {
@@ -238,11 +238,6 @@ export class Guests {
     return usedMs - before;
   }
 
-  /** In a sealed farm, this node must not open its files for whichever user another node names. */
-  private takesFiles(): boolean {
-    return this.node.seal === undefined;
-  }
-
   private nextDataTraffic({ status, data }: Guest, before: GuestStatus, elapsedMs: number, usedMs: number): Traffic {
     const node = status.dataNode || data.node;
     const ratio = trafficRatio({
@@ -271,7 +266,7 @@ export class Guests {
     mkdirSync(directory, { mode: 0o700 });
     const cpuid = trapsCpuid(this.node.versions.features) ? 'trap-cpuid' : 'keep-cpuid';
     const args = ['guest', addressOf(this.node.self) ?? '', addressOf(job.home) ?? '', cpuid];
-    if (this.takesFiles()) args.push('take-files');
+    if (this.node.trust.sharesFiles) args.push('take-files');
     if (!mayRelyOnTzcnt(neededFeatures)) args.push('baseline');
     let started: ReturnType<typeof startDeputyProgram>;
     try {

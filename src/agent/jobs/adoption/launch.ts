@@ -45,17 +45,18 @@ export async function launch(node: ThisNode, options: LaunchOptions, process: Pl
   options.jobs.remove(pid); // `mosrun mosrun PROGRAM`
   if (run.isSelfContained || options.mustOutliveHome) return { kind: 'self-contained' };
   const unavailable = whyDeputyIsUnavailable(node.versions.kernel);
-  if (unavailable !== undefined) return selfContainedBecause(`this node ${unavailable}`);
+  if (unavailable !== undefined) return selfContainedBecause(node, `this node ${unavailable}`);
   const id = jobIdOf(node.self, process);
   const named = run.place.kind === 'one' ? run.place.nodes : [];
-  const limited = limitedTo(run, permittedNodes(node.seal?.keys.trusted, named));
+  const limited = limitedTo(run, permittedNodes(node.trust.trusted(), named));
   const { target, unfit } =
     run.place.kind === 'best'
       ? { target: options.place({ id }, limited.options) }
       : await findNamedNode(node, run, pid);
-  if (unfit !== undefined) return selfContainedBecause(`node ${target} cannot run a copy of the program: ${unfit}`);
+  if (unfit !== undefined)
+    return selfContainedBecause(node, `node ${target} cannot run a copy of the program: ${unfit}`);
   const [uid = 0] = uids;
-  if (target !== node.self && run.place.kind === 'one' && !run.force) await node.seal?.logins.require(node.self, uid);
+  if (target !== node.self && run.place.kind === 'one' && !run.force) await node.trust.requireUser(node.self, uid);
   const [program, ...rest] = run.args;
   const args = [run.name ?? program, ...rest];
   const variables = jobEnvironment(widened(environment, limited, options.capacity), id, run.portable);
@@ -89,7 +90,13 @@ function limitedTo(run: MosrunCommand, permitted: ReadonlySet<number> | undefine
   return { ...run, options: { ...run.options, allowed: allowed && [...allowed] } };
 }
 
-function selfContainedBecause(reason: string): Launch {
+/** `reason`: why a program cannot run as an adopted process. */
+export function noKindError(reason: string, criuError: FarmError): FarmError {
+  return new FarmError('migration.absent', `${reason}; ${criuError.message}`, criuError.hint, criuError);
+}
+
+function selfContainedBecause({ criuError }: ThisNode, reason: string): Launch {
+  if (criuError !== undefined) throw noKindError(reason, criuError);
   return { kind: 'self-contained', notice: `${reason}; the job runs as with --self-contained` };
 }
 

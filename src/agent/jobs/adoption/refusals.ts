@@ -3,7 +3,6 @@
 
 import { glibcMismatch } from '../../../cluster/cpu-features.ts';
 import type { MigrationBlocker } from '../../../cluster/messages/jobs.ts';
-import { isSystemUid } from '../../sealed/logins.ts';
 import type { PlainProcess } from './plain-process.ts';
 
 /** Login services, whose processes belong to users. */
@@ -67,13 +66,6 @@ export function blockersOf(
       `give it the normal policy with: chrt --other -p 0 ${pid}`,
     );
   return [];
-}
-
-/** Returns why a sealed farm keeps a process at home. Its host could make any system call with its rights. */
-export function sealedBlockersOf({ name, pid, uids }: PlainProcess): readonly MigrationBlocker[] {
-  if (!uids.some(isSystemUid)) return [];
-  const message = `${name} (${pid}) belongs to root or a system user, whose processes stay at home in a sealed farm`;
-  return [{ code: 'sealed', message, remedy: 'run it as a user of farm.yaml' }];
 }
 
 /** Returns true if the process has loaded a GUI toolkit. `maps`: proc_pid_maps(5). */

@@ -32,7 +32,7 @@ export function isRefusal(error: unknown): boolean {
 
 /** Throws the node's refusal, and adds the node to `unfit` if it would refuse again. */
 export async function reserve(node: ThisNode, to: number, wish: Wish, unfit: UnfitNodes): Promise<Reservation> {
-  await node.seal?.logins.require(node.self, wish.identity.uid);
+  await node.trust.requireUser(node.self, wish.identity.uid);
   const key = randomBytes(deputyKeyBytes).toString('hex');
   const requirements = {
     protocol: deputyProtocol,

@@ -1,11 +1,11 @@
 // The node context shared by all job components: id, link, peers and clock.
 
-import { errorMessage } from '../../../base/errors.ts';
+import { errorMessage, type FarmError } from '../../../base/errors.ts';
 import type { Log } from '../../../base/log.ts';
 import type { Link } from '../../../cluster/link/link.ts';
 import type { Member } from '../../../cluster/members.ts';
 import type { Versions } from '../../../cluster/messages/job-metadata.ts';
-import type { NodeSeal } from '../../sealed/node-seal.ts';
+import type { PeerTrust } from '../../sealed/peer-trust.ts';
 
 /** A node's state and incarnation according to gossip. */
 export type PeerState = Pick<Member, 'state' | 'incarnation' | 'since'>;
@@ -23,8 +23,9 @@ export interface ThisNode {
   readonly self: number;
   readonly link: Link;
   readonly versions: Versions;
-  /** Undefined in an unsealed farm. */
-  readonly seal?: NodeSeal | undefined;
+  readonly trust: PeerTrust;
+  /** If CRIU does not run here, the error that refuses self-contained jobs and checkpoints. */
+  readonly criuError?: FarmError | undefined;
   /** If set, why this home node's jobs cannot run elsewhere. */
   readonly whyJobsStay?: string | undefined;
   /** If set, why a job could not be restored from a checkpoint that this node has made. */

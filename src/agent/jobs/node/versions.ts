@@ -34,7 +34,7 @@ function isSameImage(one: Versions, other: Versions): boolean {
   return one.image !== '' && one.image === other.image;
 }
 
-/** `criu`: the version from `criu --version`. */
+/** `criu`: the version from `criu --version`, or empty. */
 export async function ownVersions(criu: string, image: string): Promise<Versions> {
   // In a startup snapshot, os.release() returns the build host's kernel.
   const kernel = (await readFile('/proc/sys/kernel/osrelease', 'latin1')).trim();

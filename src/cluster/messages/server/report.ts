@@ -107,6 +107,8 @@ export const readReport = objectSchema({
   missingMounts: optional(listOf(maxMissingMounts, textMatching(mountPointPattern))),
   /** True once the agent can run jobs. */
   takesJobs: optional(flag),
+  /** True if it runs jobs, but no self-contained ones, and makes no checkpoints. */
+  lacksCriu: optional(flag),
   /** In Mbit/s, if known. */
   linkSpeed: optional(integer),
   /** UIDs of logged-in users. */

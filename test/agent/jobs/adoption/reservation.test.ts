@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { reserve } from '../../../../src/agent/jobs/adoption/reservation.ts';
 import { UnfitNodes } from '../../../../src/agent/jobs/adoption/unfit-nodes.ts';
 import type { ThisNode } from '../../../../src/agent/jobs/node/this-node.ts';
+import { openTrust } from '../../../../src/agent/sealed/peer-trust.ts';
 import { FarmError } from '../../../../src/base/errors.ts';
 import { serveCall } from '../../../../src/cluster/link/link.ts';
 import { type HostRequirements, hostCall, probeCall } from '../../../../src/cluster/messages/adoption.ts';
@@ -26,6 +27,7 @@ function refusedHome(whyUnfit: (requirements: HostRequirements) => string | unde
   const state = { now: 0, incarnation: 1 };
   const home = {
     self: 1,
+    trust: openTrust,
     link: network.link(1),
     versions: { features: [] },
     now: () => state.now,

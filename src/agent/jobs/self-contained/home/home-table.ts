@@ -102,12 +102,7 @@ export function openHomeTable({ now, log }: Pick<ThisNode, 'now' | 'log'>, direc
     /** Throws `FarmError` `job.unknown`. */
     get(id: JobId): HomeJob {
       const job = jobs.get(id);
-      if (job === undefined)
-        throw new FarmError(
-          'job.unknown',
-          `job ${id} has ended, or has its home on another node`,
-          'mps lists the jobs',
-        );
+      if (job === undefined) throw unknownJobError(id);
       return job;
     },
     /** Adds a job that is about to start on `node`. */
@@ -174,4 +169,8 @@ function recordIn(path: string): PersistedJob | JobExit {
     const message = `${path}, which says where a job of this node runs, cannot be read: ${errorMessage(error)}`;
     throw new FarmError('job.unreadable', message, 'end that mosrun and remove the file', error);
   }
+}
+
+export function unknownJobError(id: JobId): FarmError {
+  return new FarmError('job.unknown', `job ${id} has ended, or has its home on another node`, 'mps lists the jobs');
 }

@@ -44,16 +44,17 @@ export interface StartJobOptions {
 
 /** Tries each candidate node unless the agent is stopping. Throws the last node's `FarmError`. */
 export async function startDeputyJob(
-  { self, link, seal, whyJobsStay, whyNoCheckpoints }: ThisNode,
+  thisNode: ThisNode,
   deputy: NewDeputy,
   options: StartJobOptions,
   isStopping: () => boolean,
 ): Promise<void> {
+  const { self, link, whyJobsStay } = thisNode;
   const { table } = options;
   const { caller } = deputy;
   if (caller.error !== undefined) throw caller.error;
   const run = parseMosrun(caller.name, caller.args, options.nodes);
-  refuseCheckpoints(checkpointRefusal({ seal, whyNoCheckpoints }), run);
+  refuseUnsupported(thisNode, run);
   refuseWide(run);
   if (run.restore !== undefined)
     return await options.restore(run.restore, deputy, (spec, jobOptions) =>
@@ -81,8 +82,10 @@ export async function startDeputyJob(
   }
 }
 
-function refuseCheckpoints(refusal: FarmError | undefined, { restore, options }: MosrunCommand): void {
-  if (refusal !== undefined && (restore !== undefined || options.checkpoint !== undefined)) throw refusal;
+function refuseUnsupported(node: ThisNode, { restore, options }: MosrunCommand): void {
+  const needsCheckpoints = restore !== undefined || options.checkpoint !== undefined;
+  const refusal = needsCheckpoints ? checkpointRefusal(node) : node.criuError;
+  if (refusal !== undefined) throw refusal;
 }
 
 function refuseWide({ workerBytes }: MosrunCommand): void {

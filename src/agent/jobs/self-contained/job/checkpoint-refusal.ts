@@ -1,13 +1,11 @@
 // Tells why a node makes and restores no checkpoints.
 import { FarmError } from '../../../../base/errors.ts';
 import type { ThisNode } from '../../node/this-node.ts';
-import { sealedJobError } from './sealed.ts';
 
-export function checkpointRefusal({
-  seal,
-  whyNoCheckpoints,
-}: Pick<ThisNode, 'seal' | 'whyNoCheckpoints'>): FarmError | undefined {
-  if (seal !== undefined) return sealedJobError();
+export function checkpointRefusal({ trust, criuError, whyNoCheckpoints }: ThisNode): FarmError | undefined {
+  const blocker = trust.selfContainedBlocker;
+  if (blocker !== undefined) return new FarmError('sealed.refused', blocker.message, blocker.remedy);
+  if (criuError !== undefined) return criuError;
   if (whyNoCheckpoints === undefined) return undefined;
   return new FarmError('job.immovable', `a job has no checkpoints if ${whyNoCheckpoints}`, 'run it without them');
 }

@@ -52,7 +52,7 @@ export interface HostedJob {
   isOfferNarrow?: boolean;
   blockers: readonly MigrationBlocker[];
   /** If set, the job never leaves this node. */
-  permanentBlocker?: MigrationBlocker;
+  permanentBlocker?: MigrationBlocker | undefined;
   blockersAt: number;
   /** Target of the migration in progress. */
   goingTo?: number | undefined;

@@ -14,7 +14,6 @@ import { discardCall, startCall } from '../../../../cluster/messages/jobs.ts';
 import type { ThisNode } from '../../node/this-node.ts';
 import type { HostedJob } from './hosted.ts';
 import { createHostedJob, saveJobMetadata } from './hosted.ts';
-import { sealedBlocker } from './sealed.ts';
 import type { Attach, JobEngine, RunningJob } from './types.ts';
 
 /** `isBlocked` returns true while guests are refused. */
@@ -66,7 +65,7 @@ export class Hosting {
     const hosted = createHostedJob(job, this.attach(job, from), metadata, this.node.now());
     if (metadata.features !== undefined && missingFeatures(metadata.features, this.node.versions.features).length > 0)
       hosted.fewerFeatures = metadata.features;
-    if (this.node.seal !== undefined) hosted.permanentBlocker = sealedBlocker;
+    hosted.permanentBlocker = this.node.trust.selfContainedBlocker;
     this.running.set(job.spec.id, hosted);
     saveJobMetadata(hosted, this.node.now());
     if (this.isDetached) void this.leaveOne(hosted); // a migration outlasted the shutdown timeout
@@ -96,16 +95,19 @@ export class Hosting {
   /** Throws unless `from` is the job's home node and this node accepts the job. */
   admit(from: number, { home }: JobSpec): void {
     if (home !== from) throw new FarmError('job.home', `node ${from} sends a job of node ${home}`);
+    const { self, criuError } = this.node;
+    if (criuError !== undefined)
+      throw new FarmError('job.refused', `node ${self} takes no self-contained jobs: it lacks criu`, criuError.hint);
     if (this.isDetached)
       throw new FarmError(
         'job.refused',
-        `node ${this.node.self} takes no jobs: its agent is stopping`,
+        `node ${self} takes no jobs: its agent is stopping`,
         'try again in a few seconds',
       );
-    if (home !== this.node.self && this.isBlocked())
+    if (home !== self && this.isBlocked())
       throw new FarmError(
         'job.refused',
-        `node ${this.node.self} takes no jobs of other nodes`,
+        `node ${self} takes no jobs of other nodes`,
         'a user is sitting there, or the node is blocked: run mosctl noblock there',
       );
   }

@@ -2,6 +2,7 @@
 
 import { expect, test } from 'vitest';
 import { Hosting } from '../../../../../src/agent/jobs/self-contained/job/hosting.ts';
+import { FarmError } from '../../../../../src/base/errors.ts';
 import { defaultJobOptions, initialJobMetadata } from '../../../../../src/cluster/messages/job-metadata.ts';
 import { FakeEngine, FakeJobCluster, fakeAttach, jobSpec } from '../../../../support/fake-engine.ts';
 import { fakeHosting, fakeNode } from '../../../../support/fake-node.ts';
@@ -51,4 +52,11 @@ test('a job arriving after the agent has detached its jobs is detached too, and 
   hosting.take(await hosting.engine.start(spec), undefined, initialJobMetadata(defaultJobOptions));
   expect(left).toEqual([spec.id]);
   expect(() => hosting.admit(2, spec)).toThrow('takes no jobs');
+});
+
+test('a node without criu admits no job, and says why', () => {
+  const criuError = new FarmError('migration.absent', 'no criu');
+  const admit = (node = fakeNode(1)) => fakeHosting(node, new FakeJobCluster()).admit(2, spec);
+  expect(() => admit(fakeNode(1, { criuError }))).toThrow('node 1 takes no self-contained jobs: it lacks criu');
+  expect(() => admit()).not.toThrow();
 });

@@ -1,0 +1,64 @@
+// The part that reports to the server, and acts on its replies.
+import { linkSpeed } from '../machine/link-speed.ts';
+import { loggedInUids } from '../machine/logged-in-users.ts';
+import type { MountWatcher } from '../missing-mounts.ts';
+import { type OwnPart, reportComposer } from '../reports/own-report.ts';
+import { Reporter } from '../reports/report.ts';
+import { createCommandRunner } from '../reports/run-commands.ts';
+import { TakeOverWatch } from '../reports/take-over-watch.ts';
+import { sessionInstructions } from '../settings/session-instructions.ts';
+import { agentVersion, leaveTimeoutMs, now, type Part, type Wiring } from '../wiring.ts';
+import type { Member } from './cluster.ts';
+
+export function startReporting(wiring: Wiring, member: Member, mounts: MountWatcher): Part {
+  const { settings, config, keys, metrics, log } = wiring;
+  const { self, table } = member;
+  const to = { server: settings.server, port: settings.serverPort, log };
+  const hpc = settings.hpc?.mountPoint ?? '';
+  const runCommands = createCommandRunner({ ...to, node: self.id, incarnation: () => table.incarnation, keys, hpc });
+  const applyCpuFeatures = sessionInstructions({ isAdopting: config.adopt !== 'off', log });
+  const compose = reportComposer(now);
+  let takeOverWatch: TakeOverWatch | undefined;
+  const reporter = new Reporter({
+    ...to,
+    interval: settings.reportInterval,
+    report: () => compose(ownPart(wiring, member, mounts), metrics.measures(), table),
+    key: () => keys()[0],
+    answered(body, hasStandby) {
+      if (hasStandby) takeOverWatch ??= watchForTakeOver(wiring);
+      takeOverWatch?.reported(keys()[0]);
+      runCommands(body);
+      void applyCpuFeatures(body);
+    },
+  });
+  wiring.shared.reporter = reporter;
+  return { leave: () => Promise.all([takeOverWatch?.close(), reporter.sendFinal(leaveTimeoutMs)]) };
+}
+
+function ownPart({ settings, shared, sampler }: Wiring, { self }: Member, mounts: MountWatcher): OwnPart {
+  const { stage, system, migration } = shared;
+  return {
+    name: settings.name,
+    id: self.id,
+    stage,
+    system: system.word,
+    failedUnits: system.failedUnits,
+    missingMounts: mounts.missing,
+    image: settings.booted.image,
+    linkSpeed: linkSpeed(self.address),
+    takesJobs: migration !== undefined,
+    lacksCriu: migration?.lacksCriu || undefined,
+    people: loggedInUids(),
+    jobs: migration?.reportedJobs() ?? [],
+    cpus: sampler.cpus(),
+    version: agentVersion,
+  };
+}
+
+/** A machine that farm has not booted does not depend on its state. */
+function watchForTakeOver({ settings, shared, log }: Wiring): TakeOverWatch | undefined {
+  const { booted, serverPort: port, reportInterval: reportIntervalMs, sysrq: trigger } = settings;
+  const [, program] = process.argv;
+  if (booted.server === undefined || program === undefined || shared.stage === 'leaving') return undefined;
+  return new TakeOverWatch(program, { server: booted.server, port, reportIntervalMs, trigger }, log);
+}
