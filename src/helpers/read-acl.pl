@@ -1,21 +1,37 @@
 # Answers requests about POSIX ACLs, one line each, until standard input ends. A reply is an errno value and hex data.
 #   access PATH, default PATH: reads that ACL. The data is empty if there is none.
+#   both PATH DIRECTORY: the length of PATH's access ACL (4 bytes, big-endian), that ACL, and DIRECTORY's default ACL.
+#   replace PATH HEX: sets the access ACL, and with it the mode.
 #   rights PATH UID GID...: one byte with the rights (rwx) that the kernel grants this user. Needs root and Linux 5.8.
-# Argument: the system call number of getxattr(2).
+# Arguments: the system call numbers of getxattr(2) and setxattr(2).
 use Linux;
 
 # A service manager signals all processes at once, and the server still answers requests while it shuts down.
 $SIG{$_} = "IGNORE" for qw(INT TERM HUP);
-my $getxattr = $ARGV[0] + 0;
+my ($getxattr, $setxattr) = map { $_ + 0 } @ARGV;
 my $buffer = "\0" x XATTR_SIZE_MAX;
 
 sub read_acl {
-  my ($path, $name) = @_;
+  my ($path, $kind) = @_;
+  my $name = "system.posix_acl_$kind";
   # The kernel clears as many bytes as it is offered, so the first call only asks whether there is an ACL.
   my $size = syscall($getxattr, $path, $name, 0, 0);
   $size = syscall($getxattr, $path, $name, $buffer, length $buffer) if $size > 0;
   return (0, substr($buffer, 0, $size)) if $size >= 0;
   return ($! == ENODATA || $! == EOPNOTSUPP ? 0 : $! + 0, "");
+}
+
+sub read_both {
+  my ($path, $directory) = @_;
+  my ($errno, $access) = read_acl($path, "access");
+  my ($directory_errno, $default) = read_acl($directory, "default");
+  return ($errno || $directory_errno, pack("N/a* a*", $access, $default));
+}
+
+sub replace_acl {
+  my ($path, $hex) = @_;
+  my ($name, $acl) = ("system.posix_acl_access", pack("H*", $hex));
+  return (syscall($setxattr, $path, $name, $acl, length $acl, 0) == 0 ? 0 : $! + 0, "");
 }
 
 # setfsuid(2) and setfsgid(2) report no error, but return the previous ID.
@@ -52,9 +68,10 @@ sub rights_of {
   return @reply;
 }
 
+my %handlers = (rights => \&rights_of, both => \&read_both, replace => \&replace_acl);
 $| = 1;
 while (my $line = <STDIN>) {
-  my ($request, $path, @user) = split(" ", $line);
-  my ($errno, $data) = $request eq "rights" ? rights_of($path, @user) : read_acl($path, "system.posix_acl_$request");
+  my ($request, $path, @rest) = split(" ", $line);
+  my ($errno, $data) = $handlers{$request} ? $handlers{$request}->($path, @rest) : read_acl($path, $request);
   print "$errno " . unpack("H*", $data) . "\n";
 }

@@ -56,7 +56,7 @@ export interface AclUser {
 export interface ObjectAcl {
   /** Returns whether a non-owner has all permission bits in `rights` (rwx, 0 to 7); undefined if there is no ACL. */
   permits(user: AclUser, rights: number): boolean | undefined;
-  /** Returns the permission bits that the parent directory's default ACL denies to new files. */
+  /** Returns the permission bits that the default ACL under which a new object was made denies to it. */
   withheld(): number;
 }
 
@@ -73,7 +73,8 @@ export interface AttributeChange {
 
 /** Kind of a new object. Owner and mode are in the `AttributeChange` that is passed with it. */
 export type NewObject =
-  | { readonly kind: 'file' }
+  /** `awaitsMode`: a later change brings the mode, which `ObjectAcl.withheld` must then limit. */
+  | { readonly kind: 'file'; readonly awaitsMode?: true }
   | { readonly kind: 'directory' }
   | { readonly kind: 'symlink'; readonly target: string }
   | { readonly kind: 'block' | 'character'; readonly device: Device }

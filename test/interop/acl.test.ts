@@ -1,6 +1,16 @@
 // Compares POSIX ACL enforcement and inheritance over NFS with the kernel's. Needs root.
 import { execFileSync } from 'node:child_process';
-import { chmodSync, chownSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  chownSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
@@ -9,6 +19,7 @@ import { systemClock } from '../../src/base/clock.ts';
 import { whenReady } from '../../src/base/disk/waiting-call.ts';
 import { accessBits, agentGroup, permits } from '../../src/protocols/nfs/access.ts';
 import { statusNumbers } from '../../src/protocols/nfs/status.ts';
+import { AclProcess } from '../../src/tree/disk/acl/acl-process.ts';
 import type { AclSource } from '../../src/tree/disk/acl/disk-acls.ts';
 import { openDiskTree } from '../../src/tree/disk/open-disk-tree.ts';
 import { nfsFixture } from '../support/nfs-fixture.ts';
@@ -37,6 +48,7 @@ function serve(acls: AclSource = 'local') {
   const { client, root, faults } = nfsFixture(tree);
   onTestFinished(async () => {
     vi.unstubAllEnvs();
+    vi.restoreAllMocks();
     await tree.close();
     rmSync(top, { recursive: true });
     expect(faults).toEqual([]);
@@ -164,6 +176,70 @@ describe.skipIf(process.geteuid?.() !== 0)('POSIX ACLs', () => {
     expect([await modeOfNew('c'), await modeOfNew('d')]).toEqual([0o640, 0o640]);
     run('setfacl', '-k', '.');
     expect(await modeOfNew('e')).toBe(0o666);
+  });
+
+  const [none, named, masked] = ['', 'u::7,g::0,u:1002:6,o::0', 'u::7,g::6,g:2002:7,m::4,o::4'];
+  it.each([
+    [none, named],
+    [named, none],
+    [named, masked],
+    [masked, named],
+    [masked, 'u::5,g::7,o::0'],
+  ])('come whole from the default ACL "%s" or "%s", if it changes during a creation', async (first, second) => {
+    const umask = process.umask(0);
+    onTestFinished(() => void process.umask(umask));
+    const { directory, client, root, run } = serve();
+    const setDefault = (acl: string) => run('setfacl', ...(acl === none ? ['-k'] : ['-d', '--set', acl]), '.');
+    const aclOf = (name: string): string => run('getfacl', '-cnE', name);
+    const mode = 0o776;
+    const local = [first, second].map((acl, index) => {
+      setDefault(acl);
+      writeFileSync(join(directory, `file${index}`), '', { mode });
+      mkdirSync(join(directory, `directory${index}`), mode);
+      return { file: aclOf(`file${index}`), directory: aclOf(`directory${index}`) };
+    });
+    process.umask(0o022);
+    const exclusively = async (name: string, meanwhile = () => {}) => {
+      const { handle } = await client.createExclusive(root, name, Buffer.from('verifier'));
+      expect(statSync(join(directory, name)).mode & 0o077).toBe(0);
+      meanwhile();
+      return client.setattr(handle!, { mode, atime: 'now', mtime: 'now' });
+    };
+    const ways: Record<string, (name: string) => Promise<{ status: number }>> = {
+      file: (name) => client.create(root, name, { mode }),
+      fifo: (name) => client.mknod(root, name, 7, undefined, { mode }),
+      directory: (name) => client.mkdir(root, name, { mode }),
+      exclusive: exclusively,
+      late: (name) => exclusively(name, () => setDefault(second)),
+    };
+    const { request } = AclProcess.prototype;
+    const spy = vi.spyOn(AclProcess.prototype, 'request');
+    for (const [name, create] of Object.entries(ways)) {
+      setDefault(first);
+      // farm asks for an ACL only after the kernel has made the object.
+      if (name !== 'late')
+        spy.mockImplementationOnce(function (this: AclProcess, ...args) {
+          setDefault(second);
+          return request.apply(this, args);
+        });
+      expect((await create(name)).status).toBe(0);
+      const allowed = local.map((each) => (name === 'directory' ? each.directory : each.file));
+      expect.soft(allowed, name).toContain(aclOf(name));
+    }
+  });
+
+  it("stay masked on a file that awaits its mode from before a restart, if they are not its directory's", async () => {
+    const { directory, client, run, handle } = serve();
+    run('setfacl', '-d', '--set', 'u::7,g::6,u:1002:6,m::4,o::0', '.');
+    const finish = async (name: string): Promise<number> => {
+      utimesSync(join(directory, name), 1, 2);
+      await client.setattr(await handle(name), { mode: 0o666, atime: 'now', mtime: 'now' });
+      return statSync(join(directory, name)).mode & 0o777;
+    };
+    for (const name of ['a', 'b']) writeFileSync(join(directory, name), '', { mode: 0o600 });
+    expect(await finish('a')).toBe(0o640);
+    run('setfacl', '-d', '--set', named, '.');
+    expect(await finish('b')).toBe(0o600);
   });
 
   it('survive a killed Perl helper, and deny access if it cannot be restarted', async () => {

@@ -25,6 +25,8 @@ import { type ChangedObject, setTimes } from './times.ts';
 /** The caller closes `fd`, which is writable for regular files and O_PATH otherwise. */
 interface CreatedObject extends ChangedObject {
   readonly fd: number;
+  /** For a file that awaits its mode, the permission bits that its default ACL denies. */
+  readonly withheld?: number;
 }
 
 /** Creates an object. Throws EXIST if the name is taken. `now` is in milliseconds since the epoch. */
@@ -40,13 +42,8 @@ export async function createOnDisk(
   try {
     if (object.kind === 'file') {
       const { O_CREAT, O_EXCL, O_NOFOLLOW, O_RDWR } = constants;
-      return await initAttributes(
-        directory,
-        name,
-        await openAsync(fdPath(directory, name), O_CREAT | O_EXCL | O_NOFOLLOW | O_RDWR, permissions | 0o600),
-        change,
-        acls,
-      );
+      const fd = await openAsync(fdPath(directory, name), O_CREAT | O_EXCL | O_NOFOLLOW | O_RDWR, permissions | 0o600);
+      return await initAttributes(directory, name, fd, change, acls, object.awaitsMode);
     }
     if (object.kind === 'directory') {
       await mkdirAsync(fdPath(directory, name), permissions | 0o700);
@@ -65,11 +62,28 @@ async function initAttributes(
   fd: number,
   change: AttributeChange,
   acls: DiskAcls | undefined,
+  awaitsMode = false,
 ): Promise<CreatedObject> {
   try {
     const stat = statOf(fd);
-    const allowed = change.mode === undefined ? change : await withinDefaultAcl(directory, stat, change, acls);
-    return { fd, ...(await applyChange(fd, { stat, times: undefined }, withoutInitialValues(stat, allowed))) };
+    const apply = (allowed: AttributeChange) => applyChange(fd, { stat, times: undefined }, allowed);
+    const { mode, ...rest } = change;
+    if (acls === undefined || mode === undefined || stat.isSymbolicLink())
+      return { fd, ...(await apply(withoutInitialValues(stat, change))) };
+    // Special files are created with a fixed mode, which reveals nothing about the ACL.
+    const dropped = stat.isFile() || stat.isDirectory() ? mode & 0o777 & ~Number(stat.mode) : undefined;
+    if (dropped !== 0) {
+      // The kernel has applied a default ACL or our umask, and chmod(2) may only undo the umask.
+      const withheld = await acls.inherit(fd, stat, directory, dropped);
+      const allowed = withoutInitialValues(statOf(fd), { ...rest, mode: mode & ~withheld });
+      return { fd, ...(await apply(allowed)), ...(awaitsMode && { withheld }) };
+    }
+    const changed = apply(withoutInitialValues(stat, change));
+    if (!awaitsMode) return { fd, ...(await changed) };
+    // The ACLs are read meanwhile. If that fails, the SETATTR that needs them reads them again and reports it.
+    const [, inherited] = await Promise.allSettled([changed, acls.inherit(fd, stat, directory)]);
+    const { times } = await changed;
+    return { fd, times, stat: statOf(fd), ...(inherited.status === 'fulfilled' && { withheld: inherited.value }) };
   } catch (error) {
     await removeIfSame(directory, name, fd);
     await closeAsync(fd);
@@ -81,20 +95,6 @@ async function initAttributes(
 function withoutInitialValues(stat: BigIntStats, { mode, size, ...rest }: AttributeChange): AttributeChange {
   const needsMode = mode !== undefined && (mode > 0o777 || mode !== (Number(stat.mode) & 0o7777));
   return { ...rest, ...(needsMode && { mode }), ...(size !== undefined && size > 0 && { size }) };
-}
-
-/** Masks a new object's mode with its directory's default ACL; otherwise chmod(2) would restore the denied bits. */
-async function withinDefaultAcl(
-  directory: number,
-  stat: BigIntStats,
-  change: AttributeChange,
-  acls: DiskAcls | undefined,
-): Promise<AttributeChange> {
-  if (acls === undefined || change.mode === undefined) return change;
-  // Special files are created with a fixed mode, which reveals nothing about the ACL.
-  const dropped = stat.isFile() || stat.isDirectory() ? change.mode & 0o777 & ~Number(stat.mode) : undefined;
-  if (dropped === 0 || stat.isSymbolicLink()) return change;
-  return { ...change, mode: change.mode & ~(await acls.withheld(directory, dropped)) };
 }
 
 /** The kernel's birth time lags the clock slightly. */

@@ -6,6 +6,7 @@ import type { Clock } from '../../base/clock.ts';
 import { readlinkAsync, statfsAsync } from '../../base/disk/async-fs.ts';
 import type { DiskQueue, JobKind } from '../../base/disk/disk-queue.ts';
 import { Loads } from '../../base/disk/waiting-call.ts';
+import { LruCache } from '../../base/lru-cache.ts';
 import { allDone } from '../open-files.ts';
 import type { DiskSpace } from '../private/quota.ts';
 import type { TagIndex } from '../tags/tag-index.ts';
@@ -20,7 +21,6 @@ import {
   type Space,
   TreeError,
 } from '../tree.ts';
-import { DefaultAcls } from './acl/default-acls.ts';
 import type { DiskAcls } from './acl/disk-acls.ts';
 import { type DescriptorCache, fdPath, lstatAt, O_PATH, openPathAt, staleError, statOf } from './descriptors.ts';
 import { DirtyObjects } from './dirty-objects.ts';
@@ -89,7 +89,8 @@ export class DiskReader {
   protected readonly isOverlay: boolean;
   protected readonly logsInOrder: boolean;
   protected readonly readsDirectories: boolean;
-  protected readonly defaultAcls = new DefaultAcls();
+  /** What default ACLs deny to the latest files that were made without a mode. */
+  protected readonly withheldAtCreation = new LruCache<ObjectId, number>({ maxEntries: 4096 });
   protected readonly sweepTimer: NodeJS.Timeout;
   protected isClosed = false;
 
@@ -216,17 +217,14 @@ export class DiskReader {
     if (acls === undefined || stat.isSymbolicLink()) return undefined;
     return {
       permits: (user, rights) => acls.permits(stat, (act) => this.withDescriptor(id, 'read', act), user, rights),
-      withheld: () => this.operation(() => this.withheld(acls, id)),
+      withheld: () => this.withheldAtCreation.peek(id) ?? this.operation(() => this.withheld(acls, id)),
     };
   }
 
   private withheld(acls: DiskAcls, id: ObjectId): number {
-    const { directory, place } = this.find(this.numbers.get(id));
-    const stat = this.statusOf(this.numbers.get(place.parent));
-    const read = () => this.jobs.run('read', [directory], () => acls.withheld(directory));
-    return (
-      this.defaultAcls.withheld(place.parent, stat) ??
-      this.withheldBits.get(String(id), () => this.defaultAcls.load(place.parent, stat, read))
+    const { directory, stat } = this.find(this.numbers.get(id));
+    return this.withheldBits.get(String(id), () =>
+      this.jobs.using([directory], () => this.withDescriptor(id, 'read', (fd) => acls.withheld(fd, stat, directory))),
     );
   }
 

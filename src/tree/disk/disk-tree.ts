@@ -110,6 +110,7 @@ export class DiskTree extends DiskReader implements Tree {
     try {
       const known = this.identify(parent, fd, name, created.stat, created.fd);
       this.numbers.setTimes(known, created.times);
+      if (created.withheld !== undefined) this.withheldAtCreation.set(known.id, created.withheld);
       seen.set(known.id, created.stat);
       if (object.kind === 'directory') await this.unsynced.changing(known, created.fd, async () => {});
       if (object.kind === 'file') {
@@ -164,14 +165,12 @@ export class DiskTree extends DiskReader implements Tree {
   ): Promise<Result> {
     const directory = this.numbers.get(parent);
     const isCurrent = this.tagged.isCurrent(parent, () => statOf(fd));
-    const before = seen.get(parent);
     seen.set(parent, undefined);
     const result = await (needsSync && !this.readsDirectories ? this.unsynced.changing(directory, fd, act) : act());
     if (needsSync && this.readsDirectories) this.unsynced.changed(directory, fd);
     if (change.removed !== undefined) this.stats.forget(parent, change.removed);
     const stat = isCurrent || this.jobs.storage !== 'indirect' ? statOf(fd) : undefined;
     if (isCurrent && stat !== undefined) this.tagged.changed(parent, stat, change);
-    this.defaultAcls.changed(parent, before, stat);
     seen.set(parent, stat);
     if (this.isOverlay) this.followCopyUp(this.numbers.get(parent), fd);
     return result;

@@ -166,7 +166,8 @@ async function createExclusively(
 ): Promise<ObjectId> {
   const { atimeSeconds, mtimeSeconds } = verifierTimes(verifier);
   const times = { atime: { seconds: atimeSeconds, nanoseconds: 0 }, mtime: { seconds: mtimeSeconds, nanoseconds: 0 } };
-  if (existing === undefined) return await createObject(request, parent, name, { kind: 'file' }, times);
+  if (existing === undefined)
+    return await createObject(request, parent, name, { kind: 'file', awaitsMode: true }, times);
   const { kind, size, atime, mtime } = parent.tree.attributes(existing);
   refuseUnless(kind === 'file' && size === 0, 'EXIST');
   if (atime.seconds === atimeSeconds && mtime.seconds === mtimeSeconds) return existing;

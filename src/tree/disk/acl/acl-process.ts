@@ -11,6 +11,9 @@ import { xattrCalls } from './xattr-calls.ts';
 /** After a failure, requests fail immediately for this long instead of each spawning a process. */
 const retryDelayMs = 1000;
 
+/** The helper's first comment describes these. */
+type AclRequest = 'access' | 'default' | 'both' | 'replace' | 'rights';
+
 interface AclReply {
   readonly errno: number;
   readonly data: Buffer;
@@ -24,7 +27,7 @@ class Helper {
   private failure: Error | undefined;
 
   constructor() {
-    this.child = spawn('perl', ['-e', perlProgram(program), '--', xattrCalls.get], {
+    this.child = spawn('perl', ['-e', perlProgram(program), '--', xattrCalls.get, xattrCalls.set], {
       cwd: '/',
       env: { PATH: process.env['PATH'] },
       stdio: ['pipe', 'pipe', 'ignore'],
@@ -66,21 +69,26 @@ export class AclProcess {
   /** Our PID as seen in /proc, which differs from `process.pid` in some containers. */
   private ownPid: string | undefined;
 
-  /** Queries the ACL or permissions of `fd`, for as long as the disk takes. Rejects if the helper does not run. */
-  async request(kind: 'access' | 'default' | 'rights', fd: number, ids: readonly number[] = []): Promise<AclReply> {
-    if (this.failure !== undefined && performance.now() < this.failure.untilMs) throw this.failure.error;
+  /** Returns the path by which the helper reaches one of our descriptors. */
+  pathOf(fd: number): string {
     this.ownPid ??= readlinkSync('/proc/self');
+    return `/proc/${this.ownPid}/fd/${fd}`;
+  }
+
+  /** Sends a request about `fd`, and waits for as long as the disk takes. Rejects if the helper does not run. */
+  async request(kind: AclRequest, fd: number, args: readonly (number | string)[] = []): Promise<AclReply> {
+    if (this.failure !== undefined && performance.now() < this.failure.untilMs) throw this.failure.error;
     let { helper } = this;
     const wasRunning = helper !== undefined;
     try {
       helper ??= new Helper();
       this.helper = helper;
-      const line = await helper.request(`${kind} /proc/${this.ownPid}/fd/${fd} ${ids.join(' ')}`);
+      const line = await helper.request(`${kind} ${this.pathOf(fd)} ${args.join(' ')}`);
       const [errno, hex = ''] = line.split(' ');
       return { errno: Number(errno), data: Buffer.from(hex, 'hex') };
     } catch (error) {
       if (this.helper === helper) this.stop();
-      if (wasRunning) return this.request(kind, fd, ids); // the helper may have been killed since the last request
+      if (wasRunning) return this.request(kind, fd, args); // the helper may have been killed since the last request
       this.failure = { error, untilMs: performance.now() + retryDelayMs };
       throw error;
     }

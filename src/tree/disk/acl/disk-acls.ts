@@ -8,7 +8,7 @@ import { errorMessage } from '../../../base/errors.ts';
 import { type AclUser, TreeError } from '../../tree.ts';
 import { identityOf } from '../object.ts';
 import { AclProcess } from './acl-process.ts';
-import { aclPermits, decodeAcl, withheldBy } from './posix-acl.ts';
+import { aclPermits, decodeAcl, encodeAcl, isInheritedFrom, privateFileAcl, withheldBy } from './posix-acl.ts';
 
 /**
  * `local`: we read the ACLs. `remote`: the directory is an NFS mount whose server enforces ACLs without exposing them.
@@ -61,13 +61,31 @@ export class DiskAcls {
   }
 
   /**
-   * Returns the permission bits that a directory's default ACL denies to a new object. `dropped` holds the bits that
-   * the kernel cleared at creation, because of that ACL or our umask.
+   * Returns the permission bits that a default ACL denies to the object that we have just made in `directory`. Its
+   * entries are from that same ACL afterwards, since one ACL's mask on another's entries can grant what neither does.
+   * `dropped` holds the bits that the kernel cleared at creation, because of an ACL or our umask.
    */
-  async withheld(directory: number, dropped = 0): Promise<number> {
+  async inherit(fd: number, stat: BigIntStats, directory: number, dropped = 0): Promise<number> {
     if (this.source === 'remote') return dropped & ~umask();
-    const acl = decodeAcl(await this.request('default', directory));
-    return acl === undefined ? 0 : withheldBy(acl);
+    const { defaultAcl, isInherited } = await this.inheritance(fd, stat, directory);
+    if (!isInherited) await this.request('replace', fd, [encodeAcl(privateFileAcl(defaultAcl)).toString('hex')]);
+    return withheldBy(defaultAcl);
+  }
+
+  /** Like `inherit`, for an older object. Somebody may have set its ACL, so one that differs stays, and stays masked. */
+  async withheld(fd: number, stat: BigIntStats, directory: number): Promise<number> {
+    if (this.source === 'remote') return 0;
+    const { defaultAcl, isInherited } = await this.inheritance(fd, stat, directory);
+    return withheldBy(defaultAcl) | (isInherited ? 0 : 0o077);
+  }
+
+  private async inheritance(fd: number, stat: BigIntStats, directory: number) {
+    // A directory has a copy of the default ACL that it was made under.
+    if (stat.isDirectory()) return { defaultAcl: decodeAcl(await this.request('default', fd)), isInherited: true };
+    const both = await this.request('both', fd, [this.process.pathOf(directory)]);
+    const end = 4 + both.readUInt32BE(0);
+    const defaultAcl = decodeAcl(both.subarray(end));
+    return { defaultAcl, isInherited: isInheritedFrom(decodeAcl(both.subarray(4, end)), defaultAcl) };
   }
 
   close(): void {

@@ -1,4 +1,4 @@
-// Decodes POSIX ACLs as getxattr(2) returns them (linux/posix_acl_xattr.h), and applies them as acl(5) describes.
+// Converts POSIX ACLs from and to extended attributes (linux/posix_acl_xattr.h), and applies them as acl(5) describes.
 import { type AclUser, TreeError } from '../../tree.ts';
 
 const tags = { owner: 1, user: 2, owningGroup: 4, group: 8, mask: 16, other: 32 } as const;
@@ -21,6 +21,18 @@ export function decodeAcl(bytes: Buffer): PosixAcl | undefined {
       id: bytes.readUInt32LE(offset + 4),
     };
   });
+}
+
+export function encodeAcl(acl: PosixAcl): Buffer {
+  const bytes = Buffer.alloc(headerBytes + acl.length * entryBytes);
+  bytes.writeUInt32LE(version, 0);
+  for (const [index, { tag, rights, id }] of acl.entries()) {
+    const offset = headerBytes + index * entryBytes;
+    bytes.writeUInt16LE(tag, offset);
+    bytes.writeUInt16LE(rights, offset + 2);
+    bytes.writeUInt32LE(id, offset + 4);
+  }
+  return bytes;
 }
 
 function rightsOf(acl: PosixAcl, wanted: number): number | undefined {
@@ -47,7 +59,31 @@ export function aclPermits(acl: PosixAcl, gid: number, user: AclUser, wanted: nu
 }
 
 /** Returns the permission bits that a default ACL withholds from new objects. */
-export function withheldBy(acl: PosixAcl): number {
+export function withheldBy(acl: PosixAcl | undefined): number {
+  if (acl === undefined) return 0;
   const group = rightsOf(acl, tags.mask) ?? rightsOf(acl, tags.owningGroup) ?? 0;
   return 0o777 & ~(((rightsOf(acl, tags.owner) ?? 0) << 6) | (group << 3) | (rightsOf(acl, tags.other) ?? 0));
+}
+
+const noId = 0xffff_ffff;
+/** Withholds nothing, and adds no entry. */
+const noDefaultAcl: PosixAcl = [tags.owner, tags.owningGroup, tags.other].map((tag) => ({ tag, rights: 7, id: noId }));
+
+/** Returns the entries that the mode does not show, and that chmod(2) leaves alone. */
+function hiddenEntries(acl: PosixAcl = []): PosixAcl {
+  if (rightsOf(acl, tags.mask) === undefined) return [];
+  return acl.filter(({ tag }) => tag === tags.user || tag === tags.owningGroup || tag === tags.group);
+}
+
+/** Returns true if an object's ACL is what a default ACL gives, apart from the mode. */
+export function isInheritedFrom(acl: PosixAcl | undefined, defaultAcl: PosixAcl | undefined): boolean {
+  return encodeAcl(hiddenEntries(acl)).equals(encodeAcl(hiddenEntries(defaultAcl)));
+}
+
+/** Returns the ACL that a new file with mode 0600 gets. */
+export function privateFileAcl(defaultAcl: PosixAcl = noDefaultAcl): PosixAcl {
+  const hidden = hiddenEntries(defaultAcl);
+  return defaultAcl.map((entry) =>
+    hidden.includes(entry) ? entry : { ...entry, rights: entry.tag === tags.owner ? entry.rights & 0o6 : 0 },
+  );
 }

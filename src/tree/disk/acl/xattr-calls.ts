@@ -12,5 +12,7 @@ const getxattrNumbers: Readonly<Record<string, number>> = {
 };
 const getxattr = getxattrNumbers[process.arch];
 
-/** On all these architectures, removexattr's number is getxattr's plus 6. On others, -1 yields ENOSYS. */
-export const xattrCalls = { get: String(getxattr ?? -1), remove: String(getxattr === undefined ? -1 : getxattr + 6) };
+const callAt = (offset: number): string => String(getxattr === undefined ? -1 : getxattr + offset);
+
+/** On all these architectures, the calls lie at the same offsets from getxattr. On others, -1 yields ENOSYS. */
+export const xattrCalls = { get: callAt(0), set: callAt(-3), remove: callAt(6) };
