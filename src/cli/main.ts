@@ -51,14 +51,17 @@ let asJson = false;
 try {
   const program = await farmProgram();
   let reportConflicts: (() => Promise<void>) | undefined;
+  let editedFarms: ReadonlySet<string> = new Set();
   program.hook('preAction', async (_program, command) => {
     asJson = command.opts()['json'] === true;
     if (quickCommands.includes(program.args[0] ?? '')) return;
+    ({ editedFarms } = await import('../farm/edit/own-edits.ts'));
     await (await import('./preconditions.ts')).checkPreconditions(command, entries, features);
     if (entries.get(program.args[0] ?? '')?.affectsConflicts?.includes(command.name()) === true)
       reportConflicts = await (await import('./caused-conflicts.ts')).watchForConflicts(command);
   });
   await program.parseAsync();
+  for (const directory of editedFarms) await (await import('./rejected-edit.ts')).warnIfRejected(directory);
   await reportConflicts?.();
 } catch (error) {
   process.stderr.write(asJson && !(error instanceof CommanderError) ? failureJson(error) : failureText(error));

@@ -16,6 +16,7 @@ import { type JobsOptions, jobsPath, onJobs } from '../farm/jobs/jobs.ts';
 import { actionsPath } from '../farm/machines/action-commands.ts';
 import { type BootActions, parseActionCommand } from '../farm/machines/action-store.ts';
 import type { FarmStatus } from '../farm/machines/status.ts';
+import { rejectionPath } from '../farm/published/rejection.ts';
 import { readTreeRequest, treeRequestPath } from '../farm/roots/end-conflicts.ts';
 import { wipePath } from '../farm/roots/private-directories.ts';
 import type { Page } from '../page/page-parts.ts';
@@ -100,6 +101,8 @@ export function farmRoutes(parts: RouteParts): FarmRoutes {
         };
       case diskActivityPath:
         return { kind: 'json', value: await nodeServices.diskActivity() };
+      case rejectionPath:
+        return { kind: 'json', value: { rejection: live.rejection } };
       case jobsPath:
         return onJobs(request, parts.jobs);
       case ctlPath:

@@ -2,6 +2,7 @@
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import {
+  appendFileSync,
   chownSync,
   existsSync,
   lstatSync,
@@ -179,6 +180,19 @@ describe('farm serve', () => {
     ]);
     expect(readdirSync(home(''))).toEqual([]);
   });
+});
+
+it('commands warn that a user or node does not arrive while the server rejects farm.yaml', async () => {
+  const farm = (...words: string[]) => spawnSync(command, ['-C', directory, ...words], { encoding: 'utf8' });
+  await serve();
+  expect(farm('user', 'add', 'bob', '--no-password')).toMatchObject({
+    status: 0,
+    stderr: expect.not.stringContaining('warning'),
+  });
+  appendFileSync(join(directory, 'farm.yaml'), 'nfsd: [/home]\n');
+  const stderr = expect.stringMatching(/warning: this change does not reach .*: \/home changes its server only/);
+  expect(farm('user', 'remove', 'bob')).toMatchObject({ status: 0, stderr });
+  expect(farm('add-node', '52:54:00:00:01:01')).toMatchObject({ status: 0, stderr });
 });
 
 describe('farm doctor', () => {

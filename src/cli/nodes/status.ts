@@ -54,8 +54,8 @@ function statusText(status: FarmStatus, now: number, paragraphs: readonly Paragr
   if (!status.serving) lines.push('farm serve is not running; this is what it saw last.\n\n');
   if (status.configRejected === true)
     lines.push('farm serve has rejected farm.yaml and uses the last good version. To see why, run: farm doctor\n\n');
-  for (const { check, reason, hint } of status.problems ?? [])
-    if (check === disruptionCheck) lines.push(`${reason}\n  ${hint}\n\n`);
+  for (const { check, reason, hint, isUrgent } of status.problems ?? [])
+    if (check === disruptionCheck || isUrgent === true) lines.push(`${reason}\n  ${hint}\n\n`);
   const [damaged, ...more] = status.damaged ?? [];
   if (damaged !== undefined)
     lines.push(

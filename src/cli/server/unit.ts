@@ -11,11 +11,12 @@ import { loadParts } from '../../farm/config/features.ts';
 import { socketUnits } from '../../farm/systemd/socket-units.ts';
 import { type ServiceUnits, serviceUnits } from '../../farm/systemd/unit.ts';
 import type { UnitFile } from '../../farm/systemd/unit-file.ts';
-import { installUnits, unitsDirectory } from '../../farm/systemd/unit-install.ts';
+import { installUnits, isUnitOf, unitsDirectory } from '../../farm/systemd/unit-install.ts';
 import type { Feature } from '../../feature.ts';
 import { farmDirectory } from '../options.ts';
 import { farmCommandLine } from '../package.ts';
 import { firstInaccessible, lookUpUserIds } from '../path-access.ts';
+import { printWarnings } from '../print-warnings.ts';
 
 export interface UnitOptions {
   readonly user?: string;
@@ -40,9 +41,9 @@ export function unitCommand(features: readonly Feature[]): Command {
     .option('--install', `install the units in ${unitsDirectory}, then enable and start them`)
     .action(async (options: UnitOptions, command: Command) => {
       const farm = farmOfUnits(command);
-      const { units, installRefusal } = await serverUnits(farm, features, options);
+      const { units, needless, installRefusal } = await serverUnits(farm, features, options);
       if (options.install === true && installRefusal !== undefined) throw installRefusal;
-      await deliverUnits(farm, units, options);
+      await deliverUnits(farm, units, options, needless);
       if (options.install === true) console.log('next: farm status, farm log --follow');
     });
 }
@@ -53,9 +54,24 @@ export function farmOfUnits(command: Command): Farm {
 }
 
 /** Installs, writes or prints the units, as the options say. */
-export async function deliverUnits(farm: Farm, units: readonly UnitFile[], options: UnitOptions): Promise<void> {
-  if (options.install === true) await install(farm, units, options);
-  else writeOrPrint(units, options.out);
+export async function deliverUnits(
+  farm: Farm,
+  units: readonly UnitFile[],
+  options: UnitOptions,
+  needless: readonly string[] = [],
+): Promise<void> {
+  const { out } = options;
+  if (options.install === true) return install(farm, units, options, needless);
+  writeOrPrint(units, out);
+  if (out === undefined) return;
+  printWarnings(
+    needless
+      .filter((name) => isUnitOf(farm.directory, join(out, name)))
+      .map((name) => ({
+        says: `this farm no longer needs ${join(out, name)}`,
+        remedy: `remove it; where it is installed, first run: systemctl disable --now ${name}`,
+      })),
+  );
 }
 
 function writeOrPrint(units: readonly UnitFile[], out: string | undefined): void {
@@ -70,9 +86,9 @@ function writeOrPrint(units: readonly UnitFile[], out: string | undefined): void
 /** Does what `farm unit --install` does. */
 export async function installService({ directory }: Farm, features: readonly Feature[]): Promise<void> {
   const farm = loadFarm(realpathSync(directory));
-  const { units, installRefusal } = await serverUnits(farm, features, {});
+  const { units, needless, installRefusal } = await serverUnits(farm, features, {});
   if (installRefusal !== undefined) throw installRefusal;
-  await install(farm, units, {});
+  await install(farm, units, {}, needless);
 }
 
 /** Returns the units of `farm serve`, of its optional sockets and of the features. Throws `unit.closed`, `unit.user`. */
@@ -88,18 +104,29 @@ export async function serverUnits(
   if (user !== undefined) assertUserHasAccess(user, program, farm.directory);
   const parts = await loadParts(features.map(({ units }) => units));
   const hasShadowGroup = /^shadow:/m.test(readFileSync('/etc/group', 'utf8'));
-  const { units, installRefusal } = serviceUnits(farm, parts, {
+  const { units, ...rest } = serviceUnits(farm, parts, {
     program,
     user,
     hasShadowGroup,
     sockets: sockets.map(({ name }) => name),
   });
-  return { units: units.toSpliced(1, 0, ...sockets), installRefusal };
+  return { units: units.toSpliced(1, 0, ...sockets), ...rest };
 }
 
-async function install({ directory }: Farm, units: readonly UnitFile[], options: UnitOptions): Promise<void> {
-  const { paths, started, without } = await installUnits(directory, units, options.out ?? unitsDirectory);
+async function install(
+  { directory }: Farm,
+  units: readonly UnitFile[],
+  options: UnitOptions,
+  needless: readonly string[],
+): Promise<void> {
+  const { paths, removed, started, without } = await installUnits(
+    directory,
+    units,
+    options.out ?? unitsDirectory,
+    needless,
+  );
   for (const path of paths) console.log(path);
+  for (const path of removed) console.log(`stopped and removed, since this farm no longer needs it: ${path}`);
   for (const { name, why } of without) process.stderr.write(`${name} did not start; continuing without it: ${why}\n`);
   console.log(`started, now and at every boot: ${started.join(', ')}`);
 }

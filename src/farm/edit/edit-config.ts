@@ -7,6 +7,7 @@ import { editableText, parseFarm } from '../config/config.ts';
 import { configFile } from '../config/directory.ts';
 import type { Farm } from '../config/farm.ts';
 import { underLock } from './config-lock.ts';
+import { editedFarms } from './own-edits.ts';
 
 /** Bounds retries after concurrent manual saves. */
 const maxAttempts = 5;
@@ -95,6 +96,7 @@ function applyPlan<Edited extends EditedConfig>(
     if (after !== before && !readInput(path).equals(bytes)) continue;
     const write = (): void => {
       if (after !== before) replaceFile(path, encodeLossless(after));
+      editedFarms.add(directory);
     };
     commit(write, edited);
     return edited;

@@ -21,8 +21,8 @@ export interface FarmStatus extends ReturnType<typeof readStatus> {
   readonly damagedImages?: readonly DamagedImage[];
   /** Files that both a node and its image or an overlay have changed. */
   readonly conflicts?: ConflictSummary;
-  /** The problems that a running server and its features have found. */
-  readonly problems?: readonly (Problem & { readonly check: string })[];
+  /** The problems that a running server and its features have found. `farm status` begins with the urgent ones. */
+  readonly problems?: readonly (Problem & { readonly check: string; readonly isUrgent?: true })[];
   /** Messages about skipped lines of `state/observed`; only when no server runs. */
   readonly damaged?: readonly string[];
 }

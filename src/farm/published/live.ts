@@ -17,6 +17,7 @@ import { CoalescingRunner } from './coalescing-runner.ts';
 import { type FarmOverlay, type OverlayProblem, ownerProblems } from './farm-overlay.ts';
 import { type PackedList, packList } from './packed-list.ts';
 import { type FarmReading, type FarmReadRequest, readFarm } from './reading.ts';
+import type { Rejection } from './rejection.ts';
 import { unresolvedMounts } from './unresolved-mounts.ts';
 
 /** A consistent snapshot of the farm and everything derived from it. */
@@ -52,8 +53,8 @@ export class LiveFarm {
   readonly key: Buffer;
   /** The trust policy of farm.yaml. The published farm keeps its own until `applyTrust`. */
   trustInFile: string | undefined;
-  /** True if the last reload failed, so that the published farm is older than farm.yaml. */
-  isRejected = false;
+  /** Why the last reload failed, if it did. The published farm is then older than farm.yaml. */
+  rejection: Rejection | undefined;
   private trust: string | undefined;
   private readonly options: LiveFarmOptions;
   private current: Published;
@@ -85,6 +86,10 @@ export class LiveFarm {
   /** The last valid farm. */
   get published(): Published {
     return this.current;
+  }
+
+  get isRejected(): boolean {
+    return this.rejection !== undefined;
   }
 
   /** Returns the overlay of the published farm for another process. */
@@ -178,10 +183,10 @@ export class LiveFarm {
       if (this.isClosed) return;
       if (this.options.keepsHistory === true) this.keepServers(reading.farm);
       this.current = this.applyReading(reading);
-      this.isRejected = false;
+      this.rejection = undefined;
     } catch (error) {
-      this.isRejected = true;
       const hint = error instanceof FarmError ? error.hint : undefined;
+      this.rejection = { reason: errorMessage(error), hint };
       log('error', 'config.rejected', { error: errorMessage(error), hint, kept: 'the last good configuration' });
       return;
     }

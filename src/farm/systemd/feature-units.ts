@@ -22,6 +22,8 @@ export interface ServiceNeeds {
 export interface FeatureUnits {
   /** `user` runs the server, and is undefined for root. */
   serviceNeeds(farm: Farm, user: string | undefined): ServiceNeeds;
+  /** The names that `units` can return. `farm unit` looks for those that a farm no longer needs. */
+  readonly unitNames?: readonly string[];
   /** `program`: farm's executable and leading arguments. `startsAtBoot` is false if there is an `installRefusal`. */
   units?(farm: Farm, program: readonly string[], startsAtBoot: boolean): readonly UnitFile[];
 }

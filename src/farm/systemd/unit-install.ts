@@ -1,8 +1,8 @@
 // Installs, enables and starts units with systemctl(1).
 import { spawnSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { readFileSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { errorMessage, FarmError, hasCode, systemCode } from '../../base/errors.ts';
+import { errorMessage, FarmError, hasCode, systemCode, unlessGone } from '../../base/errors.ts';
 import { makeDirectory } from '../../base/files/make-directory.ts';
 import { replaceFile } from '../../base/files/replace-file.ts';
 import { isServed } from '../edit/control-client.ts';
@@ -12,23 +12,45 @@ import type { UnitFile } from './unit-file.ts';
 export const unitsDirectory = '/etc/systemd/system';
 
 const service = 'farm.service';
+const madeBy = '# Made by: farm unit';
 /** Optional sockets, whose ports may be owned by the system's rpcbind or NTP daemon. */
 const optional: readonly string[] = ['farm-portmap.socket', 'farm-ntp.socket'];
 
 export interface Installed {
   readonly paths: readonly string[];
   readonly started: readonly string[];
+  /** The paths of needless units. */
+  readonly removed: readonly string[];
   /** Optional sockets that failed to start, with systemctl's message. */
   readonly without: readonly { readonly name: string; readonly why: string }[];
 }
 
-/** Installs the farm's units into `directory`. Throws `unit.*`; only `unit.failed` leaves changes behind. */
-export async function installUnits(farm: string, units: readonly UnitFile[], directory: string): Promise<Installed> {
+/**
+ * Installs the farm's units into `directory`, and removes its `needless` ones. Throws `unit.*`; only `unit.failed`
+ * leaves changes behind.
+ */
+export async function installUnits(
+  farm: string,
+  units: readonly UnitFile[],
+  directory: string,
+  needless: readonly string[] = [],
+): Promise<Installed> {
   const names = units.map(({ name }) => name);
   requireSystemd();
   for (const name of names) refuseForeign(join(directory, name), farm);
   if (names.includes(service)) await refuseOtherServer(farm);
   const paths = write(units, directory);
+  const removed = needless
+    .filter((name) => isUnitOf(farm, join(directory, name)))
+    .map((name) => {
+      const path = join(directory, name);
+      runSystemctl(
+        ['disable', '--now', name],
+        `this farm no longer needs it; stop it, remove ${path}, and run this again`,
+      );
+      unlinkSync(path);
+      return path;
+    });
   // Timer-activated services are not started directly. Sockets start first, since systemd refuses them once their
   // service is running.
   const timers = names.filter((name) => name.endsWith('.timer'));
@@ -52,7 +74,13 @@ export async function installUnits(farm: string, units: readonly UnitFile[], dir
         `it is written and enabled; journalctl -u ${name} and farm doctor show what is missing, then: systemctl restart ${name}`,
       );
   }
-  return { paths, started: wanted.filter((name) => !without.some((each) => each.name === name)), without };
+  return { paths, removed, started: wanted.filter((name) => !without.some((each) => each.name === name)), without };
+}
+
+/** Returns true if `farm unit` has made this file for this farm. */
+export function isUnitOf(farm: string, path: string): boolean {
+  const text = unlessGone(() => readFileSync(path, 'utf8')) ?? '';
+  return text.startsWith(madeBy) && text.includes(`\nAssertPathExists=${escapeSpecifiers(farm)}/farm.yaml\n`);
 }
 
 function requireSystemd(): void {
@@ -84,7 +112,7 @@ function refuseForeign(path: string, farm: string): void {
       `${path} is masked`,
       `to let it run again: systemctl unmask ${path.split('/').at(-1)}`,
     );
-  if (!text.startsWith('# Made by: farm unit')) {
+  if (!text.startsWith(madeBy)) {
     throw new FarmError(
       'unit.foreign',
       `${path} was not made by farm unit`,

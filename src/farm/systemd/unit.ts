@@ -34,6 +34,8 @@ type UnitFarm = Pick<Farm, 'directory' | 'name' | 'usersFromServer'> & {
 export interface ServiceUnits {
   /** farm.service, and then the units of the features. */
   readonly units: readonly UnitFile[];
+  /** The names of the features' units that this farm does not need. */
+  readonly needless: readonly string[];
   readonly installRefusal: FarmError | undefined;
 }
 
@@ -43,7 +45,10 @@ export function serviceUnits(farm: Farm, features: readonly FeatureUnits[], opti
   const others = features.flatMap(
     (feature) => feature.units?.(farm, options.program, installRefusal === undefined) ?? [],
   );
-  return { units: [serverUnit(farm, options, needs), ...others], installRefusal };
+  const needless = features
+    .flatMap(({ unitNames = [] }) => unitNames)
+    .filter((name) => !others.some((unit) => unit.name === name));
+  return { units: [serverUnit(farm, options, needs), ...others], needless, installRefusal };
 }
 
 function refusalOf(needs: readonly ServiceNeeds[]): FarmError | undefined {

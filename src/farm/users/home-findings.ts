@@ -2,12 +2,14 @@
 
 import { existsSync, lstatSync } from 'node:fs';
 import { errorMessage, systemCode, unlessError } from '../../base/errors.ts';
+import { isWithin } from '../../base/files/paths.ts';
+import type { MountSetting } from '../config/devices/storage.ts';
 import { sharedDirectory } from '../config/directory.ts';
-import type { Farm } from '../config/farm.ts';
+import type { Farm, Profile } from '../config/farm.ts';
 import { findShared } from '../config/shared.ts';
 import { trustOf } from '../config/trust.ts';
 import type { Finding } from '../explain/finding.ts';
-import { imageAccounts } from '../published/file-owners.ts';
+import { currentRoot, imageAccounts } from '../published/file-owners.ts';
 import { archivedEntries, archivePath } from './archive.ts';
 import { homesPath, orphanedHomes, sharedHomes } from './homes.ts';
 
@@ -16,7 +18,7 @@ const maxNamesShown = 12;
 
 /** `farm` must include the accounts from `users_from_server`. */
 export function homeFindings(farm: Farm): readonly Finding[] {
-  const unshared = unsharedFindings(farm);
+  const unshared = [...unsharedFindings(farm), ...mountedFindings(farm)];
   try {
     return [...unshared, ...presenceFindings(farm), ...orphanFindings(farm), ...splitFindings(farm)];
   } catch (error) {
@@ -35,14 +37,37 @@ export function homeFindings(farm: Farm): readonly Finding[] {
   }
 }
 
-/** Returns the profiles that do not share /home although users have homes there. */
-export function unsharedProfiles({ users, profiles, nodes }: Farm): readonly string[] {
-  const homes = users.map(({ home }) => home).filter((home) => home.startsWith(`${homesPath}/`));
-  const used = new Set(nodes.map(({ profile }) => profile.name));
-  return profiles
-    .filter(({ name }) => (used.size === 0 ? name === 'default' : used.has(name)))
-    .filter(({ shared }) => homes.some((home) => findShared(shared, home) === undefined))
-    .map(({ name }) => name);
+/** Returns the nodes' profiles, with the mounts of single nodes. */
+function profilesInUse({ profiles, nodes }: Farm): readonly Profile[] {
+  if (nodes.length === 0) return profiles.filter(({ name }) => name === 'default');
+  return [...new Map(nodes.map(({ profile }) => [JSON.stringify([profile.name, profile.mounts]), profile])).values()];
+}
+
+function mountOf({ shared, mounts }: Profile, home: string): MountSetting | undefined {
+  const sharedPath = findShared(shared, home)?.shared.path ?? '/';
+  return mounts.find(({ name }) => isWithin(home, name) && isWithin(name, sharedPath));
+}
+
+/** Returns the profiles that neither share nor mount /home although users have homes there. */
+export function unsharedProfiles(farm: Farm): readonly string[] {
+  const homes = farm.users.map(({ home }) => home).filter((home) => home.startsWith(`${homesPath}/`));
+  const unshared = profilesInUse(farm).filter((profile) =>
+    homes.some((home) => findShared(profile.shared, home) === undefined && mountOf(profile, home) === undefined),
+  );
+  return [...new Set(unshared.map(({ name }) => name))];
+}
+
+function mountedFindings(farm: Farm): readonly Finding[] {
+  const mounts = profilesInUse(farm)
+    .filter((profile) => profile.mounts.length > 0)
+    .flatMap((profile) => farm.users.flatMap(({ home }) => mountOf(profile, home) ?? []));
+  const places = new Set(mounts.map(({ name, from }) => `${name} from ${from}`));
+  if (places.size === 0) return [];
+  const fact = `nodes mount ${listed([...places])}`;
+  if (!trustOf(farm).checksLogins) return [{ check, state: 'ok', says: `${fact}, where farm creates no homes` }];
+  const says = `${fact}, and the seal does not cover the homes there`;
+  const remedy = 'protect them on the file server, or move that path from `mounts` to `shared` and copy its files';
+  return [{ check, state: 'warn', says, remedy }];
 }
 
 function unsharedFindings(farm: Farm): readonly Finding[] {
@@ -55,19 +80,25 @@ function unsharedFindings(farm: Farm): readonly Finding[] {
 }
 
 function presenceFindings(farm: Farm): readonly Finding[] {
-  const homes = sharedHomes(farm).map(({ user }) => ({
+  const homes = sharedHomes(farm).map(({ user, profile }) => ({
     user,
+    image: profile.image,
     stat: lstatSync(sharedDirectory(farm.directory, user.home), { throwIfNoEntry: false }),
   }));
-  const missing = homes.filter(({ stat }) => stat === undefined).map(({ user }) => user.name);
+  const missing = homes.filter(({ stat }) => stat === undefined);
   const foreign = homes
     .filter(({ user, stat }) => stat?.isDirectory() === true && stat.uid !== user.uid)
     .map(({ user }) => user);
   const findings: Finding[] = [];
   if (missing.length > 0) {
+    const images = [...new Set(missing.map(({ image }) => image))];
+    const unbuilt = images.find((image) => !existsSync(currentRoot(farm.directory, image)));
     const remedy =
-      'farm serve creates them once the image is built; if it is running already, farm log shows why it cannot';
-    findings.push({ check, state: 'warn', says: `these users have no home directory yet: ${listed(missing)}`, remedy });
+      unbuilt === undefined
+        ? 'farm serve creates them; if it is running, farm log shows why it cannot, and saving farm.yaml makes it try again'
+        : `farm serve creates them once image ${unbuilt} is built`;
+    const says = `these users have no home directory yet: ${listed(missing.map(({ user }) => user.name))}`;
+    findings.push({ check, state: 'warn', says, remedy });
   }
   // Otherwise root on a node can act as any user anyway.
   const open = trustOf(farm).checksLogins

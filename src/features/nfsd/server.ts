@@ -14,28 +14,35 @@ interface Switch {
   readonly at: number;
 }
 
+const uninstalled = {
+  reason: 'nobody serves the paths of `nfsd`, because farm-nfsd.service is not installed',
+  hint: 'run farm unit --install as root, or remove `nfsd` from farm.yaml',
+};
+
 export const server: FeatureServer = {
   open({ live, only, log, clock }) {
     if (!only.includes('nfs')) return {};
     let switched: Switch = { paths: [], at: 0 };
+    const lacksUnit = () => nfsdPaths(live.published.farm).length > 0 && !isInstalledFor(live.directory);
     return {
       async prepare() {
         switched = { paths: await takePathsBack(live.published.farm, runDirectory, log), at: clock.now() };
       },
       async start() {
-        if (nfsdPaths(live.published.farm).length > 0 && !isInstalledFor(live.directory))
-          log('error', 'nfsd.failed', {
-            error: 'nobody serves the paths of `nfsd`, because farm-nfsd.service is not installed',
-            hint: 'run farm unit --install as root, or remove `nfsd` from farm.yaml',
-          });
+        if (lacksUnit()) log('error', 'nfsd.failed', { error: uninstalled.reason, hint: uninstalled.hint });
         const planner = new Planner(live, log);
         await planner.start();
         return planner;
       },
-      describe: (status) => withOldMounts(status, live.published.farm, switched),
+      describe: (status) =>
+        withOldMounts(lacksUnit() ? withMissingUnit(status) : status, live.published.farm, switched),
     };
   },
 };
+
+function withMissingUnit(status: FarmStatus): FarmStatus {
+  return { ...status, problems: [{ check: 'nfsd', ...uninstalled, isUrgent: true }, ...(status.problems ?? [])] };
+}
 
 /** Names the nodes that have been running since before a switch. */
 function withOldMounts(status: FarmStatus, { nodes }: Farm, { paths, at }: Switch): FarmStatus {

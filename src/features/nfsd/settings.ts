@@ -38,7 +38,11 @@ function quotaKey({ userQuota, users }: Farm): string | undefined {
 function pathErrors({ profiles }: Farm, path: string, index: number): readonly ValidationIssue[] {
   const entries = profiles.flatMap(({ shared }) => shared.filter((each) => each.path === path));
   const error = (message: string) => [{ path: ['nfsd', index], message }];
-  if (entries.length === 0) return error(`no profile has ${path} in \`shared\`; add it there, or remove it here`);
+  if (entries.length === 0) {
+    const known = [...new Set(profiles.flatMap(({ shared }) => shared.map((each) => each.path)))];
+    const hint = known.length === 0 ? 'add it there, or remove it here' : `the shared paths are: ${known.join(', ')}`;
+    return error(`no profile has ${path} in \`shared\`; ${hint}`);
+  }
   return entries.some(({ tags }) => tags)
     ? error(`${path} is shared with \`tags: true\`, but nfsd does not resolve tagged names`)
     : [];

@@ -4,10 +4,11 @@ import type { FeatureUnits } from '../../farm/systemd/feature-units.ts';
 import { farmValues, unitFile } from '../../farm/systemd/unit-file.ts';
 import template from './farm-batch.service.hbs' with { type: 'text' };
 
+const name = 'farm-batch.service';
+
 export const units: FeatureUnits = {
   serviceNeeds: ({ batch }) => (batch === undefined ? {} : { options: ['--no-batch'] }),
+  unitNames: [name],
   units: (farm, program, startsAtBoot) =>
-    farm.batch === undefined
-      ? []
-      : [unitFile('farm-batch.service', template, { ...farmValues(farm, program), startsAtBoot })],
+    farm.batch === undefined ? [] : [unitFile(name, template, { ...farmValues(farm, program), startsAtBoot })],
 };

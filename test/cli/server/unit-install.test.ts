@@ -107,6 +107,38 @@ describe('farm unit --install', () => {
   });
 });
 
+describe.each([
+  ['farm-nfsd.service', 'profiles: { default: { shared: [/home] } }\nnfsd: [/home]'],
+  ['farm-batch.service', 'batch: { queue: slurm }'],
+])('%s, once its key is removed,', (name, lines) => {
+  const write = async () => runCommand(await commandNamed('unit'), top, ['unit', '--out', units()]);
+  const path = (): string => join(units(), name);
+  beforeEach(async () => {
+    const config = join(top, 'farm.yaml');
+    const plain = readFileSync(config, 'utf8');
+    writeFileSync(config, `${plain}${lines}\n`);
+    expect(await write()).toMatchObject({ stdout: expect.stringContaining(name), stderr: '' });
+    writeFileSync(config, plain);
+  });
+
+  it('is named by --out, and removed by --install', async () => {
+    expect(await write()).toMatchObject({ status: 0, stderr: expect.stringContaining(`no longer needs ${path()}`) });
+    expect((await install()).stdout).toContain(`no longer needs it: ${path()}`);
+    expect(orders().slice(0, 2)).toEqual([`disable --now ${name}`, 'daemon-reload']);
+    expect(existsSync(path())).toBe(false);
+  });
+
+  it("stays if it is hand-written or another farm's", async () => {
+    const text = readFileSync(path(), 'utf8');
+    for (const other of [text.replace('# Made by', '# Once by'), text.replaceAll(top, '/srv/other')]) {
+      writeFileSync(path(), other);
+      expect((await install()).status).toBe(0);
+      expect(readFileSync(path(), 'utf8')).toBe(other);
+    }
+    expect(orders().join()).not.toContain(name);
+  });
+});
+
 describe('farm unit --install changes nothing', () => {
   function expectRefusal({ status, stderr }: CommandResult, errorText: string): void {
     expect({ status, stderr, orders: orders() }).toEqual({

@@ -1,5 +1,7 @@
 // What `nfsd` refuses, what it exports, and how a path changes its server. test/long/nfsd.test.ts has the kernel.
+import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -11,6 +13,7 @@ import { whenReady } from '../../../src/base/disk/waiting-call.ts';
 import { type Log, silentLog } from '../../../src/base/log.ts';
 import { builtinOverlays } from '../../../src/cli/package.ts';
 import { parseFarm } from '../../../src/farm/config/config.ts';
+import { controlSocket } from '../../../src/farm/config/directory.ts';
 import { sharedOwner } from '../../../src/farm/config/shared.ts';
 import { Images } from '../../../src/farm/images/images.ts';
 import { LiveFarm } from '../../../src/farm/published/live.ts';
@@ -21,8 +24,11 @@ import { exportsText } from '../../../src/features/nfsd/exports.ts';
 import { type Machine, machineObstacle } from '../../../src/features/nfsd/obstacles.ts';
 import { pathsOf, planFile, readPlan, writeClaim } from '../../../src/features/nfsd/plan.ts';
 import { Planner, takePathsBack } from '../../../src/features/nfsd/planner.ts';
+import { server } from '../../../src/features/nfsd/server.ts';
 import { standbyFile } from '../../../src/features/standby/records.ts';
 import { prepareStandby } from '../../../src/features/standby/sync.ts';
+import type { ServerContext } from '../../../src/server/feature-server.ts';
+import { commandNamed } from '../../support/commands.ts';
 import { fakeNode } from '../../support/fake-node.ts';
 import { haSetting } from '../../support/ha-chapter.ts';
 import { runCommand } from '../../support/run-command.ts';
@@ -78,7 +84,8 @@ describe('farm.yaml', () => {
     ['nfsd: [/home]\nusers: { ann: { uid: 1001, quota: 1g } }', '`nfsd` and `users.ann.quota` exclude each other'],
     ['nfsd: [/home]\nreserve: 512m', '`nfsd` and `reserve` exclude each other'],
     ['nfsd: [/srv]', 'nfsd does not resolve tagged names'],
-    ['nfsd: [/home/ann]', 'no profile has /home/ann in `shared`'],
+    ['nfsd: [/home/ann]', 'no profile has /home/ann in `shared`; the shared paths are: /home, /opt, /srv'],
+    ['nsfd: [/home]', 'did you mean nfsd?'],
     ['nfsd: true', 'expected a list of shared paths'],
   ])('with %j is refused', (lines, reason) => {
     expect(() => parse(lines)).toThrow(reason);
@@ -109,6 +116,19 @@ describe('a path of nfsd', () => {
     await expect(prepareStandby(options, { host: 'two', directory: farm.directory })).rejects.toThrow(
       'cannot have a standby',
     );
+  });
+
+  it.each([
+    [homeByNfsd, /^nobody serves the paths of `nfsd`.*\n {2}run farm unit --install/],
+    ['', /^No nodes yet/],
+  ])('heads farm status while no unit serves it (%j)', async (line, start) => {
+    const { directory, live, log } = served(line);
+    const context = { live, only: ['nfs'], log, clock: systemClock } as unknown as ServerContext;
+    const status = server.open?.(context).describe?.({ farm: 'lab', serving: true, nodes: [], unknown: [] });
+    const control = createServer((_, response) => response.end(JSON.stringify(status)));
+    onTestFinished(() => void control.close());
+    await once(control.listen(controlSocket(directory)), 'listening');
+    expect((await runCommand(await commandNamed('status'), directory, ['status'])).stdout).toMatch(start);
   });
 
   it('keeps its nodes from making checkpoints, which they could not restore', () => {

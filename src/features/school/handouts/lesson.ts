@@ -122,7 +122,6 @@ function homeComponents(user: UserAccount): Components {
 }
 
 function noHome({ name }: UserAccount, reason: string): FarmError {
-  const hint =
-    'farm serve creates the homes once the image is built; if it is running, farm doctor shows what is missing';
+  const hint = 'farm serve creates the homes; farm doctor shows what is missing';
   return new FarmError('handout.no-home', `the home of ${name} ${reason}`, hint);
 }

@@ -1,0 +1,4 @@
+// Records where this process has edited farm.yaml. It imports nothing, since most commands load it.
+
+/** The directories of those farms. An edit that found nothing left to change counts too. */
+export const editedFarms = new Set<string>();
