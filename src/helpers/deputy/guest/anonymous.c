@@ -13,9 +13,6 @@
 // Above any usual vm.mmap_min_addr.
 #define LOWEST_ADDRESS MEGABYTE
 
-int64_t memory_allowance;
-Range freed;
-
 // A stack grows on each side by itself, so the two maps are equal only below this address.
 static uint64_t ceiling(void) {
   uint64_t end = 0;
@@ -41,7 +38,8 @@ static bool settle(uint64_t number, uint64_t arguments[6]) {
     if ((flags & ~(MAP_FIXED | MAP_NORESERVE | MAP_STACK)) != (MAP_PRIVATE | MAP_ANONYMOUS)) return false;
     if (!(flags & MAP_FIXED)) {
       arguments[MEMORY_FLAGS] |= MAP_FIXED_NOREPLACE;
-      if (arguments[MEMORY_START] == 0 && size <= freed.end - freed.start) arguments[MEMORY_START] = freed.end -= size;
+      if (arguments[MEMORY_START] == 0 && size <= guest.freed.end - guest.freed.start)
+        arguments[MEMORY_START] = guest.freed.end -= size;
     }
     // fall through
   case SYS_mprotect:
@@ -59,7 +57,7 @@ bool answer_memory_call(Thread *thread, Registers *call) {
   uint64_t number = call->orig_rax, arguments[6] = CALL_ARGUMENTS(call), size = arguments[MEMORY_SIZE];
   arguments[MEMORY_SIZE] = PAGE_UP(size);
   arguments[MEMORY_DESCRIPTOR] = -1;
-  if (memory_allowance <= 0 || size > MAX_BYTES || !settle(number, arguments)) return false;
+  if (guest.memory_allowance <= 0 || size > MAX_BYTES || !settle(number, arguments)) return false;
   uint64_t start = arguments[MEMORY_START], end = start + PAGE_UP(size);
   if (start < LOWEST_ADDRESS || start >= end || end > ceiling() || overlaps(start, end - start, REGION_DATA) ||
       is_contested(start, end))
@@ -68,13 +66,13 @@ bool answer_memory_call(Thread *thread, Registers *call) {
   memcpy(unreserved, arguments, sizeof unreserved);
   unreserved[MEMORY_FLAGS] |= MAP_NORESERVE;
   long result = inject_call(thread, number, unreserved);
-  is_layout_stale |= number != SYS_madvise;
+  guest.is_layout_stale |= number != SYS_madvise;
   if (result < 0 && result != -EEXIST) note_unrepeatable(); // another kernel might succeed
   if (result < 0) return false;
-  if (number == SYS_munmap && start >= GADGET_END) freed = (Range){start, end};
+  if (number == SYS_munmap && start >= GADGET_END) guest.freed = (Range){start, end};
   // The original has no page to discard.
   if (number != SYS_madvise || arguments[MEMORY_ADVICE] != MADV_DONTNEED) {
-    memory_allowance--;
+    guest.memory_allowance--;
     check_repeatable(thread);
     send_memory_call(thread, number, arguments);
   }

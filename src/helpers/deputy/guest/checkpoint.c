@@ -18,9 +18,7 @@ typedef struct {
   uint64_t is_holding;
 } TracerState;
 
-#define EACH_OWNED(name) for (const Region *name = owned; name < owned + owned_count; name++)
-
-bool is_holding;
+#define EACH_OWNED(name) for (const Region *name = guest.owned; name < guest.owned + guest.owned_count; name++)
 
 // All pages of the layout count as unchanged from now on. Those of later mappings count as changed.
 void track_changes(void) {
@@ -74,13 +72,13 @@ void send_checkpoint(void) {
   report_files();
   send_changes((Range){0}); // makes the twins equal to their pages
   link_send_bulk((Header){.type = MSG_REGIONS, .size = region_count * sizeof *regions}, regions);
-  link_send_bulk((Header){.type = MSG_LAYOUT, .size = owned_count * sizeof *owned}, owned);
+  link_send_bulk((Header){.type = MSG_LAYOUT, .size = guest.owned_count * sizeof *guest.owned}, guest.owned);
   send_memory(NULL);
   send_threads();
   for (Range run = {0}; next_twin_run(run.end, &run);) send_range(MSG_TWINS, run.start, run.end);
   stop_recording();
-  TracerState state = {memory_allowance, freed, is_holding};
-  link_send((Header){.type = MSG_CHECKPOINT, .inputs = input_count, .size = sizeof state}, &state);
+  TracerState state = {guest.memory_allowance, guest.freed, guest.is_holding};
+  link_send((Header){.type = MSG_CHECKPOINT, .inputs = guest.input_count, .size = sizeof state}, &state);
   link_flush();
   track_changes();
   start_recording();
@@ -117,10 +115,10 @@ void restore_from(const Message *message) {
     return restore_twins(header->address, header->value);
   case MSG_CHECKPOINT:
     payload(message, &state, sizeof state);
-    memory_allowance = state.memory_allowance;
-    freed = state.freed;
-    setup.command_line = (Range){0}; // lent before this checkpoint
-    is_holding = state.is_holding;
+    guest.memory_allowance = state.memory_allowance;
+    guest.freed = state.freed;
+    guest.setup.command_line = (Range){0}; // lent before this checkpoint
+    guest.is_holding = state.is_holding;
     return;
   default:
     fail("message %u is unexpected", header->type);

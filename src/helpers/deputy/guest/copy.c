@@ -28,8 +28,8 @@ static _Noreturn void become_copy(int errors) {
   check(syscall(SYS_userfaultfd, UFFD_USER_MODE_ONLY), "userfaultfd");
   check(setsid(), "setsid");
   check(chdir("/"), "chdir");
-  check(setpriority(PRIO_PROCESS, 0, MAX(setup.nice, 0)), "setpriority");
-  check(setrlimit(RLIMIT_STACK, &(struct rlimit){setup.stack_limit, setup.stack_limit}), "setrlimit");
+  check(setpriority(PRIO_PROCESS, 0, MAX(guest.setup.nice, 0)), "setpriority");
+  check(setrlimit(RLIMIT_STACK, &(struct rlimit){guest.setup.stack_limit, guest.setup.stack_limit}), "setrlimit");
   int flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED_NOREPLACE;
   check((long)mmap((void *)DEADLINES, GADGET_END - DEADLINES, PROT_READ | PROT_WRITE, flags, -1, 0), "mmap");
   check(mprotect((void *)CLOCK_OFFSETS, PAGE, PROT_READ), "mprotect");
@@ -43,7 +43,7 @@ static _Noreturn void become_copy(int errors) {
   check(prctl(PR_SET_PDEATHSIG, SIGKILL), "PR_SET_PDEATHSIG");
   check(prctl(PR_SET_NAME, "farm-guest"), "PR_SET_NAME");
   check(prctl(PR_SET_TSC, PR_TSC_SIGSEGV), "PR_SET_TSC");
-  if (traps_cpuid) check(syscall(SYS_arch_prctl, ARCH_SET_CPUID, 0), "ARCH_SET_CPUID");
+  if (guest.traps_cpuid) check(syscall(SYS_arch_prctl, ARCH_SET_CPUID, 0), "ARCH_SET_CPUID");
   sigset_t none;
   sigemptyset(&none);
   check(sigprocmask(SIG_SETMASK, &none, NULL), "sigprocmask");

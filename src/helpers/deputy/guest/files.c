@@ -24,9 +24,6 @@ typedef struct {
   FileUse use;   // since the last report
 } File;
 
-uint64_t data_bytes;
-int64_t data_ns;
-int data_node;
 // By the original's descriptor.
 static File *files[MAX_DELEGATED];
 
@@ -157,18 +154,18 @@ bool answer_file_call(Registers *call) {
   int64_t offset = has_offset ? (int64_t)call_argument(call, IO_OFFSET) : delegation->position;
   if (offset < 0 || offset > INT64_MAX - (int64_t)size) return false;
   int64_t began = clock_ns(CLOCK_MONOTONIC);
-  if (began - clocks_received_at > MAX_SILENCE) return false;
+  if (began - guest.clocks_received_at > MAX_SILENCE) return false;
   if (is_file_write(call) ? !may_write_file(size) : !may_read_file()) return false;
   ssize_t count = transfer(file, call, offset);
   if (count < 0) forget(number);
   if (count <= 0) return false;
   if (!has_offset) delegation->position += count;
   file->use.bytes += count;
-  progress.delegated_bytes += count;
+  guest.progress.delegated_bytes += count;
   if (delegation->node != 0) {
-    data_node = delegation->node;
-    data_bytes += count;
-    data_ns += clock_ns(CLOCK_MONOTONIC) - began;
+    guest.data_node = delegation->node;
+    guest.data_bytes += count;
+    guest.data_ns += clock_ns(CLOCK_MONOTONIC) - began;
   }
   call->rax = count;
   call->orig_rax = -1;

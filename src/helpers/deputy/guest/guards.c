@@ -79,7 +79,7 @@ static Hazard hazard_of(const uint8_t *page, const uint8_t *first, const uint8_t
     if (at[0] != 0x0f) continue;
     bool is_random = at[1] == 0xc7 && at[2] >= 0xf0 && !(at - first >= 2 && follows_jump(at) && ends_distance(at[3]));
     bool is_cpuid = at[1] == 0xa2 && !ends_distance(at[2]) && !ends_distance(at[3]);
-    if ((is_random || (is_cpuid && !traps_cpuid)) && may_begin_instruction(at, first, end)) return HAZARD_ALWAYS;
+    if ((is_random || (is_cpuid && !guest.traps_cpuid)) && may_begin_instruction(at, first, end)) return HAZARD_ALWAYS;
   }
   return hazard;
 }
@@ -160,5 +160,5 @@ static bool may_have_stored_x87_address(Thread *thread) {
 
 // Precedes the messages for a thread's call, and looks for what it may have done without a stop.
 void check_repeatable(Thread *thread) {
-  if (is_repeatable && (is_any_thread_waking() || may_have_stored_x87_address(thread))) note_unrepeatable();
+  if (guest.is_repeatable && (is_any_thread_waking() || may_have_stored_x87_address(thread))) note_unrepeatable();
 }

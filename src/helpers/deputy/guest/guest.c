@@ -39,18 +39,18 @@ static const char *home_address = "";
 static void report(void) {
   write_status("{\"port\":%d,\"pid\":%d,\"cpuMs\":%lld,\"overheadMs\":%lld,\"memory\":%lu,"
                "\"dataNode\":%d,\"dataBytes\":%lu,\"dataMs\":%lld,\"linkBytes\":%lu}\n",
-               port, process_id, progress.cpu_ns / MILLISECOND, progress.overhead_ns / MILLISECOND, progress.memory,
-               data_node, data_bytes, data_ns / MILLISECOND, link_bytes);
+               port, process_id, guest.progress.cpu_ns / MILLISECOND, guest.progress.overhead_ns / MILLISECOND,
+               guest.progress.memory, guest.data_node, guest.data_bytes, guest.data_ns / MILLISECOND, link_bytes);
 }
 
 static void send_progress(void) {
   if (is_link_local) return; // a replay only repeats what has been counted
   report_files();
-  progress.clock_ns = home_monotonic();
-  progress.cpu_ns = clock_ns(PROCESS_CPU_CLOCK(process_id));
-  progress.memory =
+  guest.progress.clock_ns = home_monotonic();
+  guest.progress.cpu_ns = clock_ns(PROCESS_CPU_CLOCK(process_id));
+  guest.progress.memory =
       1024 * (proc_field(process_id, "status", "\nRssAnon:") + proc_field(process_id, "status", "\nVmSwap:"));
-  link_send((Header){.type = MSG_PROGRESS, .size = sizeof progress}, &progress);
+  link_send((Header){.type = MSG_PROGRESS, .size = sizeof guest.progress}, &guest.progress);
   report();
 }
 
@@ -65,7 +65,7 @@ static void handle_message(const Message *message) {
   if (is_logged(header->type)) note_input(header);
   switch (header->type) {
   case MSG_CLOCKS:
-    home_spare_bytes = header->value;
+    guest.home_spare_bytes = header->value;
     return receive_clocks(message);
   case MSG_RESUME:
     end_hold();
@@ -85,7 +85,7 @@ static void handle_message(const Message *message) {
   case MSG_MAP:
     return repeat_memory_call(thread_in(TRAVELLING, message), message);
   case MSG_ALLOW:
-    memory_allowance = header->value;
+    guest.memory_allowance = header->value;
     return;
   case MSG_CHANGES:
     return apply_changes(message);
@@ -148,7 +148,7 @@ static Region *receive_regions(const Message *message, size_t *count) {
 }
 
 static void send_ready(void) {
-  Ready ready = {components, traps_cpuid && setup.cpu_model == cpu_model()};
+  Ready ready = {components, guest.traps_cpuid && guest.setup.cpu_model == cpu_model()};
   link_send((Header){.type = MSG_READY, .size = sizeof ready}, &ready);
 }
 
@@ -158,14 +158,14 @@ static void build_copy(void) {
   for (Message message = link_wait(); message.header.type != MSG_START; message = link_wait()) {
     switch (message.header.type) {
     case MSG_SETUP:
-      payload(&message, &setup, sizeof setup);
-      components = own_components() & setup.components;
-      allow_stack(setup.stack_limit);
+      payload(&message, &guest.setup, sizeof guest.setup);
+      components = own_components() & guest.setup.components;
+      allow_stack(guest.setup.stack_limit);
       break;
     case MSG_REGIONS:
       if (process_id != 0) fail("the regions arrive twice");
       regions = receive_regions(&message, &region_count);
-      if (!is_link_local) start_watching(&setup.traits, traps_cpuid);
+      if (!is_link_local) start_watching(&guest.setup.traits, guest.traps_cpuid);
       create_copy();
       break;
     case MSG_LAYOUT: {
@@ -206,8 +206,8 @@ static void handle_messages(void) {
 // Returns when all threads are held for the way home.
 static void serve(void) {
   int64_t tick = 0;
-  lend(setup.command_line.start, setup.command_line.end - setup.command_line.start);
-  if (!is_holding) start_held_threads();
+  lend(guest.setup.command_line.start, guest.setup.command_line.end - guest.setup.command_line.start);
+  if (!guest.is_holding) start_held_threads();
   for (Events events = {0};;) {
     if (events.terminate && !is_link_local) evict(EVICT_REQUESTED);
     if (events.link) link_read();
@@ -220,7 +220,7 @@ static void serve(void) {
       tick = now + TICK;
     }
     int64_t due = tend_protection(now);
-    if (is_recalled && are_all_held()) return;
+    if (guest.is_recalled && are_all_held()) return;
     link_flush();
     events = wait_for_events(-1, link_has_input() || has_deferred_stop() ? 0 : MIN(tick, due) - now);
   }
@@ -247,7 +247,7 @@ static int run_stay(void) {
   if (setjmp(on_failure) == 0) {
     int64_t began = clock_ns(CLOCK_MONOTONIC);
     build_copy();
-    start_protection(clock_ns(CLOCK_MONOTONIC) - began - sibling_ns);
+    start_protection(clock_ns(CLOCK_MONOTONIC) - began - guest.sibling_ns);
     if (is_link_local) start_replay();
     serve();
     send_home();
@@ -277,7 +277,7 @@ static int print_failure(void) {
 // The key arrives on standard input, and the port is printed on standard output.
 int run_guest(const char *address, const char *home, bool can_trap_cpuid, bool takes_files) {
   home_address = home;
-  traps_cpuid = can_trap_cpuid;
+  guest.traps_cpuid = can_trap_cpuid;
   may_take_files = takes_files;
   if (setjmp(on_failure) != 0) return print_failure();
   watch_signals();
@@ -287,7 +287,7 @@ int run_guest(const char *address, const char *home, bool can_trap_cpuid, bool t
 
 // Takes the place of a lost node, at home. Standard input is a socket to the home side.
 int run_replay(bool can_trap_cpuid) {
-  traps_cpuid = can_trap_cpuid;
+  guest.traps_cpuid = can_trap_cpuid;
   is_link_local = true;
   if (setjmp(on_failure) != 0) return print_failure();
   watch_signals();

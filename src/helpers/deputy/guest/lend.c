@@ -6,6 +6,7 @@
 #include "../twins.h"
 #include "anonymous.h"
 #include "layout.h"
+#include "state.h"
 
 // mremap(2) takes only a single mapping, and the copy may have several where the original has one.
 static void move_in_parts(const Thread *thread, uint64_t from, uint64_t size, uint64_t to) {
@@ -38,8 +39,8 @@ void repeat_memory_call(const Thread *thread, const Message *message) {
   // Pages that move are new to the checkpoint, and some kernels would keep them marked as unchanged.
   if (call.number == SYS_mremap && to != from && userfault >= 0) unregister_range(from, size);
   long result = inject_call(thread, call.number, call.arguments);
-  is_layout_stale = true;
-  memory_allowance--;
+  guest.is_layout_stale = true;
+  guest.memory_allowance--;
   if (result == -EFAULT && call.number == SYS_mremap)
     result = grow_in_parts(thread, from, size, call.arguments[MEMORY_NEW_SIZE], to);
   // The original has got the same error for a range with a hole.

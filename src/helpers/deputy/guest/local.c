@@ -20,7 +20,6 @@
 // A later deadline means forever on either node, and would overflow in nanoseconds.
 #define MAX_DEADLINE_SECONDS (1LL << 32)
 
-int64_t clocks_received_at;
 static Clocks sample;
 static int64_t monotonic_offset, realtime_offset, boottime_offset;
 // For clock.S, by clock id. Zero leaves a clock to the tracer.
@@ -41,17 +40,17 @@ static int64_t slow_clock(void) {
 int64_t home_monotonic(void) { return slow_clock() + monotonic_offset; }
 
 static void update_offset(int64_t *offset, int64_t seen) {
-  if (clocks_received_at == 0 || seen > *offset || seen < *offset - MIN_CLOCK_STEP) *offset = seen;
+  if (guest.clocks_received_at == 0 || seen > *offset || seen < *offset - MIN_CLOCK_STEP) *offset = seen;
 }
 
 // A sample is as old as its journey, so the one that gives the latest time is the best.
 void receive_clocks(const Message *message) {
   payload(message, &sample, sizeof sample);
   int64_t now = clock_ns(CLOCK_MONOTONIC), seen = sample.monotonic - slow_clock();
-  if (clocks_received_at == 0 || seen > monotonic_offset) monotonic_offset = seen;
+  if (guest.clocks_received_at == 0 || seen > monotonic_offset) monotonic_offset = seen;
   update_offset(&realtime_offset, sample.realtime - sample.monotonic);
   update_offset(&boottime_offset, sample.boottime - sample.monotonic);
-  clocks_received_at = now;
+  guest.clocks_received_at = now;
   shared_offsets[CLOCK_MONOTONIC] = monotonic_offset;
   shared_offsets[CLOCK_REALTIME] = monotonic_offset + realtime_offset;
   shared_offsets[CLOCK_BOOTTIME] = monotonic_offset + boottime_offset;
@@ -154,7 +153,7 @@ static long result_of(const Thread *thread, long number, const Registers *call) 
   case SYS_getrandom:
     return answer_getrandom(arguments[0], arguments[1], arguments[2]);
   case SYS_getpid:
-    return setup.pid;
+    return guest.setup.pid;
   case SYS_gettid:
     return thread->home_tid;
   default:
@@ -189,7 +188,7 @@ static bool emulate_vdso(const Thread *thread, VdsoEntry entry, Registers *regis
 // Returns true if the faulting instruction has been executed on the registers.
 bool emulate_instruction(const Thread *thread, Registers *registers) {
   for (int entry = 0; entry < VDSO_COUNT; entry++)
-    if (registers->rip == setup.vdso[entry] && registers->rip != 0) return emulate_vdso(thread, entry, registers);
+    if (registers->rip == guest.setup.vdso[entry] && registers->rip != 0) return emulate_vdso(thread, entry, registers);
   uint8_t code[3] = {0};
   read_memory(registers->rip, code, sizeof code);
   bool is_rdtscp = memcmp(code, "\x0f\x01\xf9", 3) == 0;

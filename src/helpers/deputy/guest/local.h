@@ -1,8 +1,6 @@
 #pragma once
 #include "../tracee.h"
 
-extern int64_t clocks_received_at;
-
 void share_clock_pages(void);
 int64_t home_monotonic(void);
 void receive_clocks(const Message *message);

@@ -8,6 +8,7 @@
 #include "layout.h"
 #include "record.h"
 #include "sources.h"
+#include "state.h"
 
 // Loaded pages cannot be reclaimed, and each loaded part may be a mapping. So all are dropped once they take this
 // fraction of the node's memory, or this size.
@@ -94,7 +95,7 @@ void receive_region(const Thread *thread, const Message *message) {
   remove_regions(start, end);
   forget_guards(start, end);
   forget_sources(start, end);
-  is_layout_stale = true;
+  guest.is_layout_stale = true;
   if (message->header.size == 0) return;
   payload(message, &region, sizeof region);
   put_region(region);

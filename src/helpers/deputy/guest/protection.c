@@ -4,11 +4,10 @@
 #include "../linux.h"
 #include "../memory.h"
 #include "record.h"
+#include "state.h"
 
 // Writing this much to the files of this node in a second is worth a protection that is only preferred.
 #define WRITE_BURST_BYTES (8 * MEGABYTE)
-
-bool has_read_file, are_files_too_costly;
 
 void end_protection(void) {
   if (protection == PROTECTION_NONE) return;
@@ -20,8 +19,8 @@ void end_protection(void) {
 
 // A replay could not repeat the read, since the file may be lost with this node. So the next trip needs a checkpoint.
 bool may_read_file(void) {
-  if (are_files_too_costly) return false;
-  has_read_file = true;
+  if (guest.are_files_too_costly) return false;
+  guest.has_read_file = true;
   note_unrepeatable();
   return true;
 }

@@ -11,27 +11,24 @@
 
 #include <sodium.h>
 
-Thread *runner;
-uint64_t input_count;
-bool is_repeatable, is_home_waiting;
 static bool is_same_cpu;
 static uint64_t log_bytes;
 static Buffer withheld;
 
 void note_unrepeatable(void) {
-  if (is_repeatable) record_answers(false);
-  is_repeatable = false;
+  if (guest.is_repeatable) record_answers(false);
+  guest.is_repeatable = false;
 }
 
 // Another CPU model may compute other bits: `rsqrtps` and the layout of `xsave` differ.
 void note_running(Thread *thread) {
-  if ((runner != NULL && runner != thread) || !is_same_cpu) note_unrepeatable();
-  runner = thread;
+  if ((guest.runner != NULL && guest.runner != thread) || !is_same_cpu) note_unrepeatable();
+  guest.runner = thread;
 }
 
 void note_input(const Header *header) {
-  if (runner != NULL) note_unrepeatable();
-  input_count++;
+  if (guest.runner != NULL) note_unrepeatable();
+  guest.input_count++;
   log_bytes += sizeof *header + header->size;
 }
 
@@ -50,14 +47,14 @@ uint64_t digest_of(const Header *header, const void *data) {
 }
 
 static bool record_or_withhold(Header *header, const void *data) {
-  if (log_bytes > setup.max_log_bytes || !are_answers_complete()) note_unrepeatable();
-  if (!is_repeatable) {
+  if (log_bytes > guest.setup.max_log_bytes || !are_answers_complete()) note_unrepeatable();
+  if (!guest.is_repeatable) {
     buffer_add(&withheld, *header, data);
-    is_home_waiting |= header->type == MSG_TRIP || header->type == MSG_LEND || header->type == MSG_VECTORS;
+    guest.is_home_waiting |= header->type == MSG_TRIP || header->type == MSG_LEND || header->type == MSG_VECTORS;
     return false;
   }
   log_bytes += 2 * sizeof *header + send_answers();
-  header->inputs = input_count;
+  header->inputs = guest.input_count;
   header->digest = digest_of(header, data);
   return true;
 }
@@ -66,10 +63,10 @@ static bool record_or_withhold(Header *header, const void *data) {
 void start_recording(void) {
   static uint64_t own_model; // CPUID is slow in a virtual machine
   if (own_model == 0) own_model = cpu_model();
-  is_same_cpu = setup.cpu_model == own_model && watched_traits == 0;
-  is_repeatable = true;
-  runner = NULL;
-  input_count = log_bytes = 0;
+  is_same_cpu = guest.setup.cpu_model == own_model && watched_traits == 0;
+  guest.is_repeatable = true;
+  guest.runner = NULL;
+  guest.input_count = log_bytes = 0;
   record_answers(true);
   link_filter = record_or_withhold;
 }
@@ -81,5 +78,5 @@ void stop_recording(void) {
   link_filter = NULL;
   link_send_buffer(withheld, true);
   buffer_free(&withheld);
-  is_home_waiting = false;
+  guest.is_home_waiting = false;
 }

@@ -33,7 +33,7 @@ static void advance(void) {
 }
 
 static bool compare(Header *header, const void *data) {
-  if (input_count != next.inputs || !are_answers_used_up() || digest_of(header, data) != next.digest)
+  if (guest.input_count != next.inputs || !are_answers_used_up() || digest_of(header, data) != next.digest)
     fail_as_different();
   advance();
   return false;
@@ -53,8 +53,9 @@ bool defer_for_replay(const Message *message) {
 
 // Returns false if no logged message is due.
 bool next_replayed_input(Message *message) {
-  if (is_replaying && (is_recalled || (runner == NULL && input_count >= next.inputs))) fail_as_different();
-  return (!is_replaying || runner == NULL) && buffer_take(&inputs, message);
+  if (is_replaying && (guest.is_recalled || (guest.runner == NULL && guest.input_count >= next.inputs)))
+    fail_as_different();
+  return (!is_replaying || guest.runner == NULL) && buffer_take(&inputs, message);
 }
 
 // No other thread runs, so nothing ends a futex call without a timeout. See proc_pid_syscall(5).
@@ -66,6 +67,7 @@ static bool waits_for_ever(const Thread *thread) {
 
 // A replay that differs may never send anything.
 void check_replay_progress(void) {
-  if (!is_replaying || runner == NULL) return;
-  if (clock_ns(PROCESS_CPU_CLOCK(process_id)) > setup.max_replay_ns || waits_for_ever(runner)) fail_as_different();
+  if (!is_replaying || guest.runner == NULL) return;
+  if (clock_ns(PROCESS_CPU_CLOCK(process_id)) > guest.setup.max_replay_ns || waits_for_ever(guest.runner))
+    fail_as_different();
 }

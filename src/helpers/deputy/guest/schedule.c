@@ -26,7 +26,6 @@
 // No event tells that a thread has fallen asleep.
 #define PAUSE_POLL_INTERVAL (MILLISECOND / 5)
 
-uint64_t home_spare_bytes;
 static bool is_checkpoint_due, is_memory_tight;
 static int64_t checkpoint_at, next_review, held_since;
 // The time of checkpoints that their budget has not paid for yet.
@@ -35,7 +34,7 @@ static double measured_ns_per_byte;
 
 // The copy is complete, and equals the home's checkpoint. Building it has taken `arrival_ns`.
 void start_protection(int64_t arrival_ns) {
-  protection = setup.protection;
+  protection = guest.setup.protection;
   record_answers(false);
   if (protection == PROTECTION_NONE) return close_if_open(&userfault);
   measured_ns_per_byte = MAX((double)arrival_ns / link_bytes, NS_PER_BYTE);
@@ -47,8 +46,8 @@ void start_protection(int64_t arrival_ns) {
 
 static void reduce_cost(void) {
   if (protection == PROTECTION_PREFERRED) return end_protection();
-  if (!has_read_file) return evict(EVICT_COST);
-  are_files_too_costly = true;
+  if (!guest.has_read_file) return evict(EVICT_COST);
+  guest.are_files_too_costly = true;
   debt_ns = 0;
 }
 
@@ -57,11 +56,11 @@ bool try_checkpoint(void) {
   if (protection == PROTECTION_NONE) return false;
   int64_t now = clock_ns(CLOCK_MONOTONIC), began_cpu = clock_ns(CLOCK_THREAD_CPUTIME_ID);
   int divisor = protection == PROTECTION_REQUIRED ? REQUIRED_DIVISOR : PREFERRED_DIVISOR;
-  bool is_forced = (is_home_waiting || is_memory_tight) && !is_recalled;
+  bool is_forced = (guest.is_home_waiting || is_memory_tight) && !guest.is_recalled;
   MemorySize size = measure_memory();
   debt_ns = MAX(debt_ns - (now - checkpoint_at) / divisor, 0);
   checkpoint_at = now;
-  if (size.changed > home_spare_bytes) {
+  if (size.changed > guest.home_spare_bytes) {
     // The home then replays its log, which needs no second copy of these pages.
     if (protection == PROTECTION_REQUIRED) fail(NO_MEMORY_FOR_CHECKPOINT);
     end_protection();
@@ -69,20 +68,20 @@ bool try_checkpoint(void) {
     reduce_cost();
   }
   if (protection == PROTECTION_NONE) return false;
-  is_holding = is_home_waiting && count_threads(HELD) > 0;
+  guest.is_holding = guest.is_home_waiting && count_threads(HELD) > 0;
   send_checkpoint();
-  if (is_recalled) note_unrepeatable();
+  if (guest.is_recalled) note_unrepeatable();
   int64_t cpu_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID) - began_cpu;
   if (is_forced) debt_ns += MAX(cpu_ns, NS_PER_BYTE * (int64_t)size.changed);
   held_since = clock_ns(CLOCK_MONOTONIC);
-  has_read_file = is_memory_tight = false;
+  guest.has_read_file = is_memory_tight = false;
   return true;
 }
 
 // While other threads compute, each page that a trip fetches needs another checkpoint. So they wait until here.
 void end_hold(void) {
-  if (!is_holding || is_link_local) return;
-  is_holding = false;
+  if (!guest.is_holding || is_link_local) return;
+  guest.is_holding = false;
   debt_ns += MIN(clock_ns(CLOCK_MONOTONIC) - held_since, MAX_HOLD);
   note_unrepeatable();
   start_held_threads();
@@ -94,24 +93,24 @@ static void review(int64_t now) {
   int64_t scan_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID) - began_cpu;
   int64_t cost = scan_ns + measured_ns_per_byte * size.changed;
   next_review = now + MAX(REVIEW_INTERVAL, 100 * scan_ns);
-  is_memory_tight = size.changed > home_spare_bytes / 2;
+  is_memory_tight = size.changed > guest.home_spare_bytes / 2;
   is_checkpoint_due |= is_memory_tight || now - checkpoint_at >= MAX(MIN_RENEWAL_INTERVAL, RENEWAL_DIVISOR * cost);
-  if (protection == PROTECTION_PREFERRED && home_spare_bytes <= MIN_SPARE_BYTES) end_protection();
+  if (protection == PROTECTION_PREFERRED && guest.home_spare_bytes <= MIN_SPARE_BYTES) end_protection();
 }
 
 // Takes a checkpoint if one is due. Returns when to call it again.
 int64_t tend_protection(int64_t now) {
   if (is_link_local) return INT64_MAX;
-  if (is_holding && now >= held_since + MAX_HOLD) end_hold();
-  if (protection != PROTECTION_NONE && !is_recalled && now >= next_review) review(now);
-  is_checkpoint_due |= is_home_waiting;
+  if (guest.is_holding && now >= held_since + MAX_HOLD) end_hold();
+  if (protection != PROTECTION_NONE && !guest.is_recalled && now >= next_review) review(now);
+  is_checkpoint_due |= guest.is_home_waiting;
   if (is_checkpoint_due) {
     note_unrepeatable();
     if (!pause_threads()) return now + PAUSE_POLL_INTERVAL;
-    is_checkpoint_due = is_holding = false;
+    is_checkpoint_due = guest.is_holding = false;
     try_checkpoint();
-    if (!is_holding) start_held_threads();
+    if (!guest.is_holding) start_held_threads();
   }
-  if (is_home_waiting) return now;
-  return is_holding ? held_since + MAX_HOLD : INT64_MAX;
+  if (guest.is_home_waiting) return now;
+  return guest.is_holding ? held_since + MAX_HOLD : INT64_MAX;
 }

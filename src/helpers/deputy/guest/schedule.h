@@ -1,8 +1,6 @@
 #pragma once
 #include "../system.h"
 
-extern uint64_t home_spare_bytes;
-
 void start_protection(int64_t arrival_ns);
 bool try_checkpoint(void);
 void end_hold(void);

@@ -6,6 +6,7 @@
 #include "../digest.h"
 #include "../link.h"
 #include "../memory.h"
+#include "state.h"
 
 #include <glob.h>
 
@@ -17,7 +18,6 @@
 // The bytes that are locked.
 enum { IS_ALIVE, IS_ARRIVING };
 
-int64_t sibling_ns;
 static int own_offer = -1;
 
 static void set_lock(int byte, short type) {
@@ -102,5 +102,5 @@ void copy_from_sibling(const char *home_address, const Message *message) {
   copy_blocks(memory, start, end, &key);
   close_if_open(&memory);
   close_if_open(&offer);
-  sibling_ns += clock_ns(CLOCK_MONOTONIC) - began;
+  guest.sibling_ns += clock_ns(CLOCK_MONOTONIC) - began;
 }

@@ -1,9 +1,7 @@
 // The state of a stay and of its threads, which most of the guest side reads.
 #include "state.h"
 
-Setup setup;
-Progress progress;
-bool traps_cpuid;
+Guest guest;
 
 size_t count_threads(GuestState state) {
   size_t count = 0;

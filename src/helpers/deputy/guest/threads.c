@@ -36,7 +36,6 @@
 
 #define FORBIDDEN_CALL "it made a system call that the copy may not make"
 
-bool is_recalled;
 static bool is_pausing;
 static int64_t file_ns;
 
@@ -46,8 +45,8 @@ static void interrupt(const Thread *thread) {
 
 // Holds each thread as soon as it is not on a trip.
 void recall_threads(void) {
-  if (is_recalled) return;
-  is_recalled = true;
+  if (guest.is_recalled) return;
+  guest.is_recalled = true;
   note_unrepeatable();
   EACH_THREAD(thread) interrupt(thread);
 }
@@ -89,7 +88,7 @@ static void start_trip(Thread *thread, TripKind kind) {
   check_repeatable(thread);
   thread->state = TRAVELLING;
   thread->since = clock_ns(CLOCK_MONOTONIC);
-  progress.trips++;
+  guest.progress.trips++;
   thread->is_signalled = thread->resumes_wait = false;
   if (reads_cpu_clock(registers)) measure_usage(thread);
   save_vectors(thread);
@@ -99,7 +98,7 @@ static void start_trip(Thread *thread, TripKind kind) {
   if (kind == TRIP_EXIT) lend_tid_address(thread);
   bool is_call = kind == TRIP_VDSO || (kind == TRIP_CALL && registers->orig_rax != SYS_rt_sigreturn);
   send_trip_context(MSG_TRIP, thread, kind, !is_call);
-  runner = NULL;
+  guest.runner = NULL;
 }
 
 // At home, the program would spend as long on the file, so that is no overhead.
@@ -130,11 +129,11 @@ static void proceed(Thread *thread) {
   Registers *registers = &thread->context.registers;
   thread->state = HELD;
   thread->fault_address = 0;
-  if (is_recalled) return;
+  if (guest.is_recalled) return;
   if (thread->is_signalled) return start_trip(thread, TRIP_SIGNAL);
   if (is_in_call(registers) && is_local_futex(registers)) {
     // A replay must not wake the other threads, which slept throughout the first run.
-    if (!is_link_local || thread == runner) enter_futex(thread);
+    if (!is_link_local || thread == guest.runner) enter_futex(thread);
     return;
   }
   note_running(thread);
@@ -142,7 +141,7 @@ static void proceed(Thread *thread) {
       !answer_from_file(registers))
     return start_trip(thread, can_exit_alone(thread) ? TRIP_EXIT : TRIP_CALL);
   if (is_inside_vdso(registers->rip)) return start_trip(thread, TRIP_INSTRUCTION);
-  if (is_pausing || is_recalled) return;
+  if (is_pausing || guest.is_recalled) return;
   thread->state = COMPUTING;
   set_registers(thread, rewound(*registers));
   trace(thread, PTRACE_CONT, 0, 0);
@@ -201,7 +200,7 @@ static void handle_signal(Thread *thread, int signal) {
   if (signal == SIGSYS) fail("the copy got a SIGSYS, which may hide a system call");
   if (info.si_code <= 0) return proceed(thread);                        // sent by a process of this node
   if (signal == SIGTRAP && info.si_code == SI_KERNEL) registers->rip--; // int3
-  if (is_recalled) return proceed(thread);
+  if (guest.is_recalled) return proceed(thread);
   CodeAction action = judge_fault(thread, &info);
   if (action != CODE_UNRELATED) return take_code_action(thread, action);
   if (signal == SIGSEGV && lift_guard(thread, (uint64_t)info.si_addr)) return proceed(thread);
@@ -222,13 +221,13 @@ static void handle_futex_stop(Thread *thread, Stop stop) {
     // This node's clock may be slewed, and so reach the deadline early.
     if ((long)call->rax == -ETIMEDOUT && time_to_deadline(call) > 0) call->rax = -EINTR;
     *call = repeatable(*call);
-    if (thread != runner && !is_in_call(call)) note_unrepeatable();
+    if (thread != guest.runner && !is_in_call(call)) note_unrepeatable();
     if ((long)call->rax == -EFAULT) leave_call_to_home(thread); // its timeout may lie in a file that is not loaded
     else proceed(thread);
   } else if (stop.kind == STOP_SECCOMP) {
     thread->state = IN_FUTEX;
     // Every stop consumes a pending interrupt.
-    if (is_recalled || thread->is_signalled) trace(thread, PTRACE_INTERRUPT, 0, 0);
+    if (guest.is_recalled || thread->is_signalled) trace(thread, PTRACE_INTERRUPT, 0, 0);
     trace(thread, PTRACE_SYSCALL, 0, 0);
   } else {
     proceed(thread);
@@ -256,14 +255,14 @@ static void handle_stop(Thread *thread, Stop stop) {
 
 void finish_load(Thread *thread, const Message *message) {
   if (message->header.type == MSG_SOURCE) add_source(message);
-  else if (!receive_load(thread, message) && !is_recalled) return start_trip(thread, TRIP_INSTRUCTION);
+  else if (!receive_load(thread, message) && !guest.is_recalled) return start_trip(thread, TRIP_INSTRUCTION);
   proceed(thread);
 }
 
 void finish_trip(Thread *thread, const Message *message) {
   receive_context(thread, message);
   restore_marked_vectors(thread);
-  progress.overhead_ns += MAX(clock_ns(CLOCK_MONOTONIC) - thread->since - MAX(thread->context.blocked_ns, 0), 0);
+  guest.progress.overhead_ns += MAX(clock_ns(CLOCK_MONOTONIC) - thread->since - MAX(thread->context.blocked_ns, 0), 0);
   proceed(thread);
 }
 
@@ -277,7 +276,7 @@ void handle_stops(bool asks_kernel) {
     int64_t began = clock_ns(CLOCK_THREAD_CPUTIME_ID) - file_ns;
     handle_stop(thread, stop);
     int64_t ended = clock_ns(CLOCK_THREAD_CPUTIME_ID) - file_ns;
-    if (thread->state != TRAVELLING) progress.overhead_ns += 2 * (ended - began);
+    if (thread->state != TRAVELLING) guest.progress.overhead_ns += 2 * (ended - began);
   }
   raise(SIGCHLD);
 }

@@ -1,8 +1,6 @@
 #pragma once
 #include "../tracee.h"
 
-extern bool is_recalled;
-
 void recall_threads(void);
 void evict(EvictReason reason);
 void signal_thread(Thread *thread);

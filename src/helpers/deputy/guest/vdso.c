@@ -28,31 +28,31 @@ uint64_t clock_call_address(void) { return address_in_copy(clock_called); }
 
 // If the functions are not aligned, the jump might not fit, and the tracer answers each call.
 void install_vdso(void) {
-  const Region *region = region_at(setup.vdso[VDSO_CLOCK_GETTIME]);
+  const Region *region = region_at(guest.setup.vdso[VDSO_CLOCK_GETTIME]);
   char magic[SELFMAG] = {0};
   if (region != NULL) read_memory(region->start, magic, sizeof magic);
   if (memcmp(magic, ELFMAG, SELFMAG) != 0) return;
   for (int entry = 0; entry < VDSO_COUNT; entry++)
-    if (setup.vdso[entry] % FUNCTION_ALIGNMENT != 0) return;
+    if (guest.setup.vdso[entry] % FUNCTION_ALIGNMENT != 0) return;
   vdso = (Range){region->start, region->end};
   for (int entry = 0; entry < VDSO_COUNT; entry++)
-    if (setup.vdso[entry] != 0) write_memory(setup.vdso[entry], &halt, sizeof halt);
+    if (guest.setup.vdso[entry] != 0) write_memory(guest.setup.vdso[entry], &halt, sizeof halt);
   write_memory(CLOCK_CODE, clock_code, address_in_copy(clock_code_end) - CLOCK_CODE);
-  write_memory(setup.vdso[VDSO_CLOCK_GETTIME], &jump, sizeof jump);
+  write_memory(guest.setup.vdso[VDSO_CLOCK_GETTIME], &jump, sizeof jump);
   MUST_INJECT(threads, mprotect, vdso.start, vdso.end - vdso.start, PROT_READ | PROT_EXEC);
 }
 
 // Returns true within a function of the vDSO, which only the original can finish.
 bool is_inside_vdso(uint64_t address) {
   for (int entry = 0; entry < VDSO_COUNT; entry++)
-    if (address == setup.vdso[entry]) return false;
+    if (address == guest.setup.vdso[entry]) return false;
   return address >= vdso.start && address < vdso.end;
 }
 
 // The original lacks clock.S, so a thread that has stopped there goes back to the start of its call. Returns true if
 // it had.
 bool rewind_clock_code(Registers *registers) {
-  uint64_t at = registers->rip, entry = setup.vdso[VDSO_CLOCK_GETTIME];
+  uint64_t at = registers->rip, entry = guest.setup.vdso[VDSO_CLOCK_GETTIME];
   bool is_in_jump = at > entry && at < entry + sizeof jump;
   bool is_in_code = at >= CLOCK_CODE && at < address_in_copy(clock_code_end);
   if (vdso.end == 0 || !(is_in_jump || is_in_code)) return false;

@@ -2,6 +2,7 @@
 #include "clocks.h"
 #include "../link.h"
 #include "spare-memory.h"
+#include "stay.h"
 
 #include <x86intrin.h>
 
@@ -27,7 +28,7 @@ void send_clocks(void) {
     first_raw = raw;
   }
   now.tsc_per_ns = (double)(now.tsc - first.tsc) / MAX(raw - first_raw, 1);
-  link_send((Header){.type = MSG_CLOCKS, .value = spare_bytes, .size = sizeof now}, &now);
+  link_send((Header){.type = MSG_CLOCKS, .value = stay.spare_bytes, .size = sizeof now}, &now);
 }
 
 void note_program_clock(int64_t monotonic) { program_offset = monotonic - clock_ns(CLOCK_MONOTONIC_RAW); }

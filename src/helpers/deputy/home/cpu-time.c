@@ -2,6 +2,7 @@
 #include "cpu-time.h"
 #include "../calls.h"
 #include "../linux.h"
+#include "stay.h"
 
 #include <stddef.h>
 #include <sys/time.h>
@@ -11,7 +12,7 @@
 #define TIMER_MARGIN (2 * TICK)
 #define CLOCK_TICK (SECOND / 100)
 
-int64_t away_ns, stay_ns;
+int64_t away_ns;
 bool has_seen_away_time;
 static int64_t peak_kb;
 
@@ -31,7 +32,7 @@ void note_usage(Thread *thread) {
   if (!reads_cpu_clock(&context->registers)) return;
   Thread *owner = owner_of_clock(thread, &context->registers);
   if (owner != NULL) owner->stay_ns = MAX(owner->stay_ns, context->thread_cpu_ns);
-  stay_ns = MAX(stay_ns, context->process_cpu_ns);
+  stay.cpu_ns = MAX(stay.cpu_ns, context->process_cpu_ns);
   peak_kb = MAX(peak_kb, context->peak_kb);
 }
 
@@ -54,7 +55,7 @@ bool add_away_time(Thread *thread, const Registers *call) {
   // times(result), getrusage(who, result), clock_gettime(clock, result)
   uint64_t address = call_argument(call, number == SYS_times ? 0 : 1);
   if ((pid != 0 && pid != process_id) || address == 0) return true;
-  int64_t result[MAXRSS + 1] = {0}, ns = owner == NULL ? away_ns + stay_ns : owner->away_ns + owner->stay_ns;
+  int64_t result[MAXRSS + 1] = {0}, ns = owner == NULL ? away_ns + stay.cpu_ns : owner->away_ns + owner->stay_ns;
   size_t size = number == SYS_getrusage ? sizeof result : sizeof(struct timespec);
   if (read_memory(address, result, size) != size) return false;
   if (number == SYS_times) result[0] += ns / CLOCK_TICK;
@@ -86,8 +87,8 @@ bool is_cpu_timer_due(int64_t used_ns) {
 // Shortens the timers of the frozen original by the CPU time of a stay.
 static void advance_cpu_timers(void) {
   for (size_t index = 0; index < COUNT(timers); index++) {
-    if (stay_ns == 0 || remaining_ns(index) == 0) continue;
-    int64_t left = MAX(remaining_ns(index) - stay_ns, 1000);
+    if (stay.cpu_ns == 0 || remaining_ns(index) == 0) continue;
+    int64_t left = MAX(remaining_ns(index) - stay.cpu_ns, 1000);
     struct itimerval timer = {timers[index].it_interval, {left / SECOND, left % SECOND / 1000}};
     uint64_t scratch = MUST_INJECT(threads, mmap, 0, PAGE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1);
     write_memory(scratch, &timer, sizeof timer);
@@ -98,8 +99,8 @@ static void advance_cpu_timers(void) {
 
 void account_stay(void) {
   advance_cpu_timers();
-  away_ns += stay_ns;
-  stay_ns = 0;
+  away_ns += stay.cpu_ns;
+  stay.cpu_ns = 0;
   EACH_THREAD(thread) {
     thread->away_ns += thread->stay_ns;
     thread->stay_ns = 0;

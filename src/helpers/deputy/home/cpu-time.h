@@ -1,7 +1,7 @@
 #pragma once
 #include "../tracee.h"
 
-extern int64_t away_ns, stay_ns; // CPU time of earlier stays, and of this one
+extern int64_t away_ns; // CPU time of earlier stays
 extern bool has_seen_away_time;
 
 int64_t home_cpu_ns(void);

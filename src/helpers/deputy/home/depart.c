@@ -17,6 +17,7 @@
 #include "replies.h"
 #include "shelf.h"
 #include "spare-memory.h"
+#include "stay.h"
 #include "vacate.h"
 
 #include <arpa/inet.h>
@@ -27,17 +28,16 @@
 // A replay runs on the same CPU model, but perhaps at a lower clock rate, and beside other work.
 #define MAX_REPLAY_SLOWDOWN 10
 
-bool needs_consent;
 static Setup setup;
 static Ready ready;
 
-static void connect_to_guest(const Request *request) {
-  struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons(request->port)};
-  if (inet_pton(AF_INET, request->address, &address.sin_addr) != 1) fail("the request has an invalid address");
+static void connect_to_guest(void) {
+  struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons(stay.request.port)};
+  if (inet_pton(AF_INET, stay.request.address, &address.sin_addr) != 1) fail("the request has an invalid address");
   link_socket = check(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), "socket");
   link_set_timeout(PROTECTED_TIMEOUT);
   check(connect(link_socket, (struct sockaddr *)&address, sizeof address), "the connection to the other node");
-  link_open(link_socket, request->key, true);
+  link_open(link_socket, stay.request.key, true);
   link_minds_silence = true;
 }
 
@@ -56,11 +56,11 @@ static void send_empty_copy(void) {
 }
 
 static void choose_protection(Protection wanted) {
-  bool has_memory = wanted != PROTECTION_NONE && spare_bytes > MIN_SPARE_BYTES &&
-                    checkpoint_surplus() <= spare_bytes / SURPLUS_DIVISOR;
+  bool has_memory = wanted != PROTECTION_NONE && stay.spare_bytes > MIN_SPARE_BYTES &&
+                    checkpoint_surplus() <= stay.spare_bytes / SURPLUS_DIVISOR;
   protection = has_memory ? wanted : PROTECTION_NONE;
-  needs_consent = !has_memory && wanted == PROTECTION_REQUIRED;
-  if (needs_consent) fail(NO_MEMORY_FOR_CHECKPOINT);
+  stay.needs_consent = !has_memory && wanted == PROTECTION_REQUIRED;
+  if (stay.needs_consent) fail(NO_MEMORY_FOR_CHECKPOINT);
 }
 
 // The tracer holds the process's memory, so the OOM killer must judge it alike, and not spare it as the agent.
@@ -98,7 +98,7 @@ static void save_threads(void) {
     if (!save_vectors(thread)) {
       components = own_components();
       save_vectors(thread);
-      reason_code = "instruction";
+      stay.reason_code = "instruction";
       fail("it uses vector registers that the other CPU lacks");
     }
     thread->context.cpu = first_cpu(thread);
@@ -107,9 +107,9 @@ static void save_threads(void) {
 }
 
 // After a failure in here, `cancel_departure` leaves a program that can go on.
-void depart(const Request *request, uint64_t start_ticks, long sealed_user) {
+void depart(uint64_t start_ticks, long sealed_user) {
   components = own_components();
-  connect_to_guest(request);
+  connect_to_guest();
   measure_spare_memory();
   send_clocks();
   if (stat_field(22) != start_ticks) fail("it ended");
@@ -124,11 +124,11 @@ void depart(const Request *request, uint64_t start_ticks, long sealed_user) {
   check_robust_mutexes();
   reserve_shelf();
   if (!has_room_for_stack()) fail(NEAR_MEMORY_LIMIT);
-  choose_protection(request->protection);
+  choose_protection(stay.request.protection);
   if (protection != PROTECTION_NONE) copy_oom_adjustment();
   start_log();
   setup.protection = protection;
-  setup.max_log_bytes = max_log_bytes;
+  setup.max_log_bytes = stay.max_log_bytes;
   send_empty_copy();
   save_threads();
   if (sealed_user != ANY_USER) forbid_new_privileges();
@@ -156,15 +156,14 @@ static void start_local_guest(const char *key) {
 static void send_image_pages(const Message *pages) { link_send_bulk(pages->header, pages->data); }
 
 // Replaces the lost guest by one at home, which replays the log and then returns the process. Trips go on meanwhile.
-// `stay_ns`: the CPU time of the stay so far.
-void replace_guest(const Request *request, int64_t stay_ns) {
+void replace_guest(void) {
   link_close();
   is_link_local = true;
   take_turn_to_replay();
-  start_local_guest(request->key);
+  start_local_guest(stay.request.key);
   setup.protection = PROTECTION_NONE;
   setup.components = components;
-  setup.max_replay_ns = MAX_REPLAY_SLOWDOWN * (stay_ns + 10 * SECOND);
+  setup.max_replay_ns = MAX_REPLAY_SLOWDOWN * (stay.cpu_ns + 10 * SECOND);
   send_empty_copy();
   image_drain(send_image_pages);
   send_state_and_log();

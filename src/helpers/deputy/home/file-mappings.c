@@ -10,6 +10,7 @@
 #include "recall.h"
 #include "shared-files.h"
 #include "shelf.h"
+#include "stay.h"
 
 #include <linux/magic.h>
 #include <sys/vfs.h>
@@ -59,7 +60,7 @@ static bool can_protect(Range range, uint64_t protection) {
 // Takes a memory call that changes more than anonymous memory.
 bool can_change_mapping_away(const Registers *call) {
   uint64_t flags = call_argument(call, MEMORY_FLAGS), protection = call_argument(call, MEMORY_PROTECTION);
-  if (is_memory_restricted) return false;
+  if (stay.is_memory_restricted) return false;
   switch (call->orig_rax) {
   case SYS_mmap:
     return !(flags & ~PLAIN_FLAGS) && !(protection & ~PLAIN_PROTECTIONS) &&

@@ -22,6 +22,7 @@
 #include "shared-files.h"
 #include "signals.h"
 #include "spare-memory.h"
+#include "stay.h"
 #include "trip.h"
 #include "vacate.h"
 
@@ -31,37 +32,34 @@
 #define REPORT_DELAY (50 * MILLISECOND)
 #define MAX_JSON_INTEGER ((1UL << 53) - 1)
 
-static Request request;
+Stay stay = {.reason_code = ""};
 static long sealed_user;
-static Progress progress;
-static int64_t requested_cpu_ns,
-    departure_cpu_ns; // `home_cpu_ns` at the request, and its growth until the process left
-static bool has_left, has_returned, is_node_lost, is_protected;
 
 static const char *json(bool value) { return value ? "true" : "false"; }
 
 static void report(const char *phase) {
-  progress.cpu_ns = MAX(progress.cpu_ns, stay_ns);
-  write_status("{\"attempt\":%d,\"phase\":\"%s\",\"hasLeft\":%s,\"reason\":\"%s\",\"isNodeLost\":%s,"
-               "\"isFollowed\":%s,\"canDetach\":true,\"isProtected\":%s,\"needsConsent\":%s,\"cpuMs\":%lld,"
-               "\"overheadMs\":%lld,\"trips\":%lu,\"checkpoints\":%lu,\"memory\":%lu,\"delegatedBytes\":%lu,"
-               "\"homeCpuMs\":%lld,\"departureCpuMs\":%lld,\"reasonCode\":\"%s\"}\n",
-               request.attempt, phase, json(has_left), home_reason, json(is_node_lost), json(must_stay_attached()),
-               json(is_protected), json(needs_consent), progress.cpu_ns / MILLISECOND,
-               (progress.overhead_ns + fetch_ns) / MILLISECOND, progress.trips, checkpoint_count, progress.memory,
-               MIN(progress.delegated_bytes, MAX_JSON_INTEGER), (home_cpu_ns() - requested_cpu_ns) / MILLISECOND,
-               departure_cpu_ns / MILLISECOND, reason_code);
+  stay.progress.cpu_ns = MAX(stay.progress.cpu_ns, stay.cpu_ns);
+  write_status(
+      "{\"attempt\":%d,\"phase\":\"%s\",\"hasLeft\":%s,\"reason\":\"%s\",\"isNodeLost\":%s,"
+      "\"isFollowed\":%s,\"canDetach\":true,\"isProtected\":%s,\"needsConsent\":%s,\"cpuMs\":%lld,"
+      "\"overheadMs\":%lld,\"trips\":%lu,\"checkpoints\":%lu,\"memory\":%lu,\"delegatedBytes\":%lu,"
+      "\"homeCpuMs\":%lld,\"departureCpuMs\":%lld,\"reasonCode\":\"%s\"}\n",
+      stay.request.attempt, phase, json(stay.has_left), stay.reason, json(stay.is_node_lost),
+      json(must_stay_attached()), json(stay.is_protected), json(stay.needs_consent), stay.progress.cpu_ns / MILLISECOND,
+      (stay.progress.overhead_ns + stay.fetch_ns) / MILLISECOND, stay.progress.trips, stay.checkpoint_count,
+      stay.progress.memory, MIN(stay.progress.delegated_bytes, MAX_JSON_INTEGER),
+      (home_cpu_ns() - stay.requested_cpu_ns) / MILLISECOND, stay.departure_cpu_ns / MILLISECOND, stay.reason_code);
 }
 
-static bool take_request(void) {
+static bool take_request(Request *request) {
   FILE *file = fopen("request", "re");
   if (file == NULL) return false;
-  int count = fscanf(file, "%d %15s %d %128s %ld %u", &request.attempt, request.address, &request.port, request.key,
-                     &request.away_ms, &request.protection);
+  int count = fscanf(file, "%d %15s %d %128s %ld %u", &request->attempt, request->address, &request->port, request->key,
+                     &request->away_ms, &request->protection);
   read_common_directories(file);
   fclose(file);
   unlink("request");
-  return count == 6 && request.protection <= PROTECTION_REQUIRED;
+  return count == 6 && request->protection <= PROTECTION_REQUIRED;
 }
 
 // The agent must be able to read these figures, whatever the other node sends.
@@ -71,9 +69,9 @@ static void receive_progress(const Message *message) {
   if (MIN(sent.cpu_ns, sent.overhead_ns) < 0 || sent.overhead_ns > INT64_MAX / 2 ||
       MAX(sent.memory, sent.trips) > MAX_JSON_INTEGER)
     fail("the other node reports impossible figures");
-  if (sent.delegated_bytes > progress.delegated_bytes) check_delegated_files();
-  progress = sent;
-  stay_ns = MAX(stay_ns, sent.cpu_ns);
+  if (sent.delegated_bytes > stay.progress.delegated_bytes) check_delegated_files();
+  stay.progress = sent;
+  stay.cpu_ns = MAX(stay.cpu_ns, sent.cpu_ns);
   note_program_clock(sent.clock_ns);
 }
 
@@ -86,13 +84,13 @@ static void accept_eviction(uint64_t why) {
       [EVICT_COST] = "the checkpoints that protect it took too much time",
   };
   if (why == EVICT_INSTRUCTION) return recall_for_cpu("it reached code that only the CPU of its home may execute");
-  needs_consent |= why == EVICT_COST;
+  stay.needs_consent |= why == EVICT_COST;
   recall(reasons[why < EVICT_REASONS ? why : EVICT_REQUESTED]);
 }
 
 static void end_protection(void) {
   end_log();
-  is_protected = link_minds_silence = false;
+  stay.is_protected = link_minds_silence = false;
   link_set_timeout(UNPROTECTED_TIMEOUT);
 }
 
@@ -117,7 +115,7 @@ static void handle_message(const Message *message) {
     break;
   case MSG_PROGRESS:
     receive_progress(message);
-    if (is_cpu_timer_due(progress.cpu_ns)) recall("a timer of its CPU time is about to fire");
+    if (is_cpu_timer_due(stay.progress.cpu_ns)) recall("a timer of its CPU time is about to fire");
     report("away");
     break;
   case MSG_MAP:
@@ -142,7 +140,7 @@ static void handle_message(const Message *message) {
     restore_pages(message);
     break;
   case MSG_RETURNED:
-    has_returned = true;
+    stay.has_returned = true;
     break;
   case MSG_FAILED:
     accept_failure(message);
@@ -160,11 +158,11 @@ static void handle_message(const Message *message) {
 static int64_t tend_threads(int64_t now) {
   int64_t due = INT64_MAX;
   EACH_THREAD(thread) {
-    bool is_idle = thread->state == IDLE && !thread->is_signalled && !is_recalling;
-    if (is_protected && thread->state == IDLE && !is_idle) end_if_signalled_fatally(thread);
+    bool is_idle = thread->state == IDLE && !thread->is_signalled && !stay.is_recalling;
+    if (stay.is_protected && thread->state == IDLE && !is_idle) end_if_signalled_fatally(thread);
     if (is_idle && now >= thread->since + PARK_DELAY) park(thread);
     else if (is_idle) due = MIN(due, thread->since + PARK_DELAY);
-    if (is_recalling && thread->state == CALLING) trace(thread, PTRACE_INTERRUPT, 0, 0);
+    if (stay.is_recalling && thread->state == CALLING) trace(thread, PTRACE_INTERRUPT, 0, 0);
   }
   if (saw_group_stop) recall("it was stopped");
   return due;
@@ -177,10 +175,10 @@ static void handle_stops(bool asks_kernel) {
 
 static void recover(void) {
   if (protection == PROTECTION_NONE) fail("%s", link_error);
-  is_recalling = is_node_lost = true;
-  strcpy(home_reason, link_error);
+  stay.is_recalling = stay.is_node_lost = true;
+  strcpy(stay.reason, link_error);
   report("away");
-  replace_guest(&request, stay_ns);
+  replace_guest();
 }
 
 static void serve(void) {
@@ -190,8 +188,8 @@ static void serve(void) {
     if (events.terminate) recall("it was called home");
     if (events.other) serve_faults();
     if (events.link) link_read();
-    while (!has_returned && link_next(&message)) handle_message(&message);
-    if (has_returned) return;
+    while (!stay.has_returned && link_next(&message)) handle_message(&message);
+    if (stay.has_returned) return;
     check_log_size();
     if (link_error[0] != '\0') recover();
     handle_stops(events.child);
@@ -222,8 +220,8 @@ static bool is_dying(void) {
 
 // Exits, which kills a process that is frozen or away, and detaches one that runs at home.
 static _Noreturn void give_up(void) {
-  bool has_replay_failed = !is_dying() && is_node_lost;
-  snprintf(home_reason, sizeof home_reason, "%s%.150s",
+  bool has_replay_failed = !is_dying() && stay.is_node_lost;
+  snprintf(stay.reason, sizeof stay.reason, "%s%.150s",
            has_replay_failed ? "its node was lost, and the replay failed: " : "", failure);
   report(has_ended ? "ended" : "lost");
   exit(has_ended ? 0 : 1);
@@ -231,43 +229,38 @@ static _Noreturn void give_up(void) {
 
 // Serves the process from the moment that its copy is complete until it has its memory again.
 static void stay_away(void) {
-  is_protected = protection != PROTECTION_NONE;
+  stay.is_protected = protection != PROTECTION_NONE;
   note_program_clock(clock_ns(CLOCK_MONOTONIC));
   vacate_original();
-  if (!is_protected) end_protection();
-  departure_cpu_ns = home_cpu_ns() - requested_cpu_ns;
+  if (!stay.is_protected) end_protection();
+  stay.departure_cpu_ns = home_cpu_ns() - stay.requested_cpu_ns;
   report("away");
   serve();
   EACH_THREAD(thread) unpark(thread);
   refill_original();
-  wait_for_program_clock(is_node_lost ? REPORT_DELAY : 0);
+  wait_for_program_clock(stay.is_node_lost ? REPORT_DELAY : 0);
 }
 
 // Runs one stay, from the request until the program runs at home again.
-static void stay(uint64_t start_ticks) {
+static void run_stay(Request request, uint64_t start_ticks) {
   away_ns = MAX(away_ns, request.away_ms * MILLISECOND);
-  progress = (Progress){0};
-  is_recalling = is_node_lost = is_protected = needs_consent = has_left = has_returned = false;
-  home_reason[0] = '\0';
-  reason_code = "";
-  fetch_ns = checkpoint_count = departure_cpu_ns = 0;
-  requested_cpu_ns = home_cpu_ns();
+  stay = (Stay){.request = request, .reason_code = "", .requested_cpu_ns = home_cpu_ns()};
   if (setjmp(on_failure) == 0) {
-    depart(&request, start_ticks, sealed_user);
-    has_left = true;
+    depart(start_ticks, sealed_user);
+    stay.has_left = true;
   } else {
     if (has_ended) give_up();
-    strcpy(home_reason, failure);
+    strcpy(stay.reason, failure);
   }
   if (setjmp(on_failure) != 0) give_up();
-  if (has_left) stay_away();
+  if (stay.has_left) stay_away();
   else cancel_departure();
   end_log();
   end_delegations();
   release_unmapped_files();
   end_turn_to_replay();
   forget_exited_threads();
-  progress.cpu_ns = stay_ns;
+  stay.progress.cpu_ns = stay.cpu_ns;
   account_stay();
   release();
   link_close();
@@ -283,8 +276,9 @@ int run_home(pid_t pid, uint64_t start_ticks, long user) {
   for (Events events = {.request = true};; events = wait_for_events(-1, 10 * SECOND)) {
     if (events.detach) detach();
     if (events.attach || events.request) attach_again();
-    if (events.request && take_request()) {
-      stay(start_ticks);
+    Request request;
+    if (events.request && take_request(&request)) {
+      run_stay(request, start_ticks);
       if (setjmp(on_failure) != 0) return 0; // the program has ended at home
     }
     if (must_stay_attached()) follow();

@@ -7,6 +7,7 @@
 #include "clocks.h"
 #include "image.h"
 #include "spare-memory.h"
+#include "stay.h"
 
 // A log is renewed when it has this fraction of the spare memory, or this size.
 #define LOG_DIVISOR 16
@@ -20,7 +21,6 @@ typedef struct {
   Buffer layout, rest;
 } State;
 
-uint64_t max_log_bytes, checkpoint_count;
 static State current, next;
 static Buffer inputs, expected;
 
@@ -36,7 +36,7 @@ static bool log_input(Header *header, const void *data) {
 
 // The frozen original is the first checkpoint.
 void start_log(void) {
-  max_log_bytes = MIN(MAX(spare_bytes / LOG_DIVISOR, MIN_SPARE_BYTES), MAX_LOG_BYTES);
+  stay.max_log_bytes = MIN(MAX(stay.spare_bytes / LOG_DIVISOR, MIN_SPARE_BYTES), MAX_LOG_BYTES);
   if (protection != PROTECTION_NONE) link_filter = log_input;
   buffer_add(&current.layout, (Header){.type = MSG_REGIONS, .size = region_count * sizeof(Region)}, regions);
   buffer_add(&current.layout, (Header){.type = MSG_LAYOUT, .size = region_count * sizeof(Region)}, regions);
@@ -55,20 +55,20 @@ static void complete_checkpoint(const Message *message) {
   current = next;
   next = (State){0};
   image_commit();
-  checkpoint_count++;
+  stay.checkpoint_count++;
 }
 
 // Other processes may have taken the memory since the guest was told how much there is.
 static void add_pages(const Message *message) {
   static uint64_t unchecked_bytes, checkpoint;
-  if (checkpoint != checkpoint_count) unchecked_bytes = 0;
-  checkpoint = checkpoint_count;
+  if (checkpoint != stay.checkpoint_count) unchecked_bytes = 0;
+  checkpoint = stay.checkpoint_count;
   image_add(message);
   unchecked_bytes += message->header.size;
   if (unchecked_bytes <= MIN_SPARE_BYTES) return;
   unchecked_bytes = 0;
   measure_spare_memory();
-  if (spare_bytes == MIN_SPARE_BYTES) link_abandon(NO_MEMORY_FOR_CHECKPOINT);
+  if (stay.spare_bytes == MIN_SPARE_BYTES) link_abandon(NO_MEMORY_FOR_CHECKPOINT);
 }
 
 // Sees each message of a protected stay. Returns true if nothing else is to be done with it.
@@ -103,7 +103,7 @@ bool log_message(const Message *message) {
 
 // Call it only between frames.
 void check_log_size(void) {
-  if (buffer_size(&inputs) + buffer_size(&expected) > LOG_OVERRUN * max_log_bytes ||
+  if (buffer_size(&inputs) + buffer_size(&expected) > LOG_OVERRUN * stay.max_log_bytes ||
       buffer_size(&next.layout) + buffer_size(&next.rest) > MAX_STATE_BYTES)
     link_abandon("its log has outgrown its limit");
 }

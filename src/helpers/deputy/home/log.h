@@ -1,8 +1,6 @@
 #pragma once
 #include "../tracee.h"
 
-extern uint64_t max_log_bytes, checkpoint_count;
-
 void start_log(void);
 void log_thread(const Thread *thread);
 bool log_message(const Message *message);

@@ -7,13 +7,13 @@
 #include "park.h"
 #include "recall.h"
 #include "shelf.h"
+#include "stay.h"
 
 // Limits how far the original's memory map lags behind the copy's.
 #define MAX_ALLOWANCE 4096L
 // This many changes of file mappings are made between two counts of all mappings.
 #define CHANGES_PER_COUNT 64
 
-bool is_memory_restricted;
 static uint64_t program_break, address_space_limit;
 static bool has_locked_memory, locks_new_memory;
 static int64_t next_allowance, change_count;
@@ -24,7 +24,7 @@ void prepare_mappings(long locked_kb) {
   locks_new_memory = proc_field(process_id, "status", "\nVmLck:") > locked_kb;
   has_locked_memory = locks_new_memory || locked_kb > 0;
   address_space_limit = soft_limit("Max address space");
-  is_memory_restricted = has_locked_memory || has_memory_limit();
+  stay.is_memory_restricted = has_locked_memory || has_memory_limit();
   next_allowance = change_count = 0;
 }
 

@@ -1,8 +1,6 @@
 #pragma once
 #include "../tracee.h"
 
-extern bool is_memory_restricted; // it has locked memory, or a limit that the shelf counts towards
-
 void prepare_mappings(long locked_kb);
 void map_on_copy(const Thread *thread, uint64_t start, uint64_t size, uint64_t protection);
 bool take_spare_mappings(void);

@@ -4,6 +4,7 @@
 #include "../link.h"
 #include "../memory.h"
 #include "../twins.h"
+#include "stay.h"
 
 #include <linux/userfaultfd.h>
 
@@ -13,7 +14,6 @@
 #define MAX_KEPT_TRIPS 32
 #define MAX_READ_AHEAD_PAGES 256
 
-int64_t fetch_ns;
 static int64_t fetching_since;
 static int trips_since_fetch;
 static Range command_line;
@@ -105,7 +105,7 @@ void handle_page_message(const Message *message) {
   switch (message->header.type) {
   case MSG_LEND:
     install(message->header.address, message->data, message->header.size);
-    if (fetching_since != 0) fetch_ns += clock_ns(CLOCK_MONOTONIC) - fetching_since;
+    if (fetching_since != 0) stay.fetch_ns += clock_ns(CLOCK_MONOTONIC) - fetching_since;
     fetching_since = trips_since_fetch = 0;
     break;
   case MSG_CHANGES:

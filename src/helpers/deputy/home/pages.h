@@ -4,8 +4,6 @@
 // Pages that have been copied elsewhere are dropped in batches of this size.
 #define DROP_BYTES (4 * MEGABYTE)
 
-extern int64_t fetch_ns; // time in which trips waited for pages
-
 void obtain_userfault(uint64_t scratch);
 void keep_lent(Range range);
 void drop_pages(const Thread *thread, uint64_t start, uint64_t size);

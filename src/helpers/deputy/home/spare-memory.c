@@ -1,11 +1,10 @@
 // Measures how much memory the home can spare for checkpoints and logs.
 #include "spare-memory.h"
 #include "../protocol.h"
+#include "stay.h"
 
 // This fraction of the home's memory is never used for protection.
 #define RESERVE_DIVISOR 16
-
-uint64_t spare_bytes;
 
 void measure_spare_memory(void) {
   long total_kb, available_kb;
@@ -14,5 +13,5 @@ void measure_spare_memory(void) {
       file != NULL && fscanf(file, "MemTotal: %ld kB MemFree: %*d kB MemAvailable: %ld", &total_kb, &available_kb) == 2;
   if (file != NULL) fclose(file);
   long spare = is_read ? 1024 * (available_kb - total_kb / RESERVE_DIVISOR) : 0;
-  spare_bytes = MAX(spare, (long)MIN_SPARE_BYTES);
+  stay.spare_bytes = MAX(spare, (long)MIN_SPARE_BYTES);
 }

@@ -36,6 +36,7 @@
 #include "scratch.h"
 #include "shared-files.h"
 #include "signals.h"
+#include "stay.h"
 
 // A step executes one round of a `rep` instruction. A longer one is worth the way home.
 #define MAX_REPEATS 64
@@ -123,17 +124,17 @@ static bool declines_call(const Thread *thread, const Registers *call) {
   }
   const char *reason = why_trip_needs_home(call);
   if (reason != NULL) recall(reason);
-  if (is_recalling || delegate_for(call)) return true;
+  if (stay.is_recalling || delegate_for(call)) return true;
   // The home would hold such a buffer several times: in the original, its twins, the log and the checkpoint.
-  if (protection != PROTECTION_NONE && is_file_transfer(call) && call_argument(call, IO_SIZE) > max_log_bytes)
+  if (protection != PROTECTION_NONE && is_file_transfer(call) && call_argument(call, IO_SIZE) > stay.max_log_bytes)
     recall("it read or wrote a very large block");
-  return is_recalling || (threads->state <= PARKED && yields_to_main(thread));
+  return stay.is_recalling || (threads->state <= PARKED && yields_to_main(thread));
 }
 
 static bool declines_trip(const Thread *thread, TripKind kind) {
   if (kind == TRIP_CALL) return declines_call(thread, &thread->context.registers);
-  if (kind == TRIP_INSTRUCTION) return is_recalling || let_copy_load(thread);
-  return is_recalling && kind != TRIP_VDSO;
+  if (kind == TRIP_INSTRUCTION) return stay.is_recalling || let_copy_load(thread);
+  return stay.is_recalling && kind != TRIP_VDSO;
 }
 
 static void replace_vdso_function(Thread *thread) {

@@ -1,0 +1,32 @@
+// What the home knows about the current stay. Each request begins a new one, so no field needs a reset of its own.
+#pragma once
+#include "../link.h"
+
+// The file `request`, which the agent writes.
+typedef struct {
+  char address[16], key[LINK_KEY_DIGITS + 1];
+  int port, attempt;
+  Protection protection;
+  int64_t away_ms;
+} Request;
+
+typedef struct {
+  Request request;
+  bool has_left, is_recalling, has_returned, is_node_lost;
+  char reason[sizeof failure]; // why the process has come home, or has stayed
+  const char *reason_code;     // names a reason on which the agent acts, or is empty
+  bool is_memory_restricted;   // it has locked memory, or a limit that the shelf counts towards
+
+  bool is_protected;
+  bool needs_consent;   // only its protection keeps the process at home
+  uint64_t spare_bytes; // of the home's memory
+  uint64_t max_log_bytes, checkpoint_count;
+
+  Progress progress;        // the guest's latest report
+  int64_t cpu_ns;           // of the copy, until it is added to `away_ns`
+  int64_t fetch_ns;         // time in which trips waited for pages
+  int64_t requested_cpu_ns; // `home_cpu_ns` at the request
+  int64_t departure_cpu_ns; // its growth until the process left
+} Stay;
+
+extern Stay stay;
