@@ -1,73 +1,67 @@
-// Describes the buffers of common system calls, so that a trip can carry exactly their bytes. The table only saves
-// time, since the original borrows the pages of every other buffer.
+// Finds the buffers of a system call, and carries their bytes to the other side.
 #include "buffers.h"
 #include "link.h"
 
 #include <limits.h>
-#include <sys/times.h>
 
 // Small frames let both sides encrypt and decrypt while the network carries others. Each costs a system call.
 #define FRAME_BYTES (16 * 1024UL)
 // With other flags, the kernel keeps using a buffer after the call, or returns more than it has filled.
 #define PLAIN_SOCKET_FLAGS (MSG_DONTWAIT | MSG_WAITALL | MSG_PEEK | MSG_NOSIGNAL | MSG_MORE)
-#define KERNEL_SIGSET_BYTES 8
-#define KERNEL_SIGACTION_BYTES 32
-#define BUFFERS(...) ((CallBuffers){{__VA_ARGS__}})
 
-static CallBuffer path(int position) { return (CallBuffer){BUFFER_PATH, position, PATH_MAX}; }
-static CallBuffer in(int position, uint64_t size) { return (CallBuffer){BUFFER_IN, position, size}; }
-static CallBuffer out(int position, uint64_t size) { return (CallBuffer){BUFFER_OUT, position, size}; }
-static CallBuffer result(int position, uint64_t size) { return (CallBuffer){BUFFER_RESULT, position, size}; }
-
-// A buffer must not be listed if the kernel remembers its address to resume the call, as it does for poll(2).
+// Returns the buffers that a trip can carry.
 CallBuffers buffers_of(const Registers *call) {
-  const CallBuffers none = {0};
-  uint64_t size = call_argument(call, IO_SIZE);
-  bool has_plain_flags = (call_argument(call, IO_FLAGS) & ~PLAIN_SOCKET_FLAGS) == 0;
-  switch (call->orig_rax) {
-  case SYS_read:
-  case SYS_pread64:
-    return BUFFERS(result(IO_BUFFER, size));
-  case SYS_recvfrom:
-    return has_plain_flags ? BUFFERS(result(IO_BUFFER, size)) : none;
-  case SYS_write:
-  case SYS_pwrite64:
-    return BUFFERS(in(IO_BUFFER, size));
-  case SYS_sendto:
-    return has_plain_flags ? BUFFERS(in(IO_BUFFER, size)) : none;
-  case SYS_open:
-  case SYS_access:
-  case SYS_unlink:
-    return BUFFERS(path(0));
-  case SYS_openat:
-  case SYS_faccessat:
-  case SYS_faccessat2:
-    return BUFFERS(path(1));
-  case SYS_readlink:
-    return BUFFERS(path(0), result(1, size));
-  case SYS_stat:
-  case SYS_lstat:
-    return BUFFERS(path(0), out(1, sizeof(struct stat)));
-  case SYS_fstat:
-    return BUFFERS(out(1, sizeof(struct stat)));
-  case SYS_newfstatat:
-    return BUFFERS(path(1), out(2, sizeof(struct stat)));
-  case SYS_statx:
-    return BUFFERS(path(1), out(4, sizeof(struct statx)));
-  case SYS_rt_sigprocmask:
-    return BUFFERS(in(1, KERNEL_SIGSET_BYTES), out(2, KERNEL_SIGSET_BYTES));
-  case SYS_rt_sigaction:
-    return BUFFERS(in(1, KERNEL_SIGACTION_BYTES), out(2, KERNEL_SIGACTION_BYTES));
-  case SYS_nanosleep:
-    return BUFFERS(in(0, sizeof(struct timespec)));
-  case SYS_clock_nanosleep:
-    return BUFFERS(in(2, sizeof(struct timespec)));
-  case SYS_getrusage:
-    return BUFFERS(out(1, sizeof(struct rusage)));
-  case SYS_times:
-    return BUFFERS(out(0, sizeof(struct tms)));
+  CallBuffers buffers = {0};
+  if (has_trait(call, SOCKET_FLAGS) && (call_argument(call, IO_FLAGS) & ~PLAIN_SOCKET_FLAGS)) return buffers;
+  for (int index = 0; index < MAX_CALL_BUFFERS; index++) {
+    CallBuffer *buffer = &buffers.each[index];
+    *buffer = info_of(call)->buffers[index];
+    if (buffer->size == 0) buffer->size = call_argument(call, IO_SIZE);
+  }
+  return buffers;
+}
+
+// Returns the data that a finished call has read from a descriptor. This only saves time.
+Range input_buffer(const Registers *call) {
+  uint64_t buffer = call_argument(call, IO_BUFFER);
+  bool has_read = buffers_of(call).each[0].use == BUFFER_RESULT && (long)call->rax > 0;
+  return has_read ? (Range){buffer, buffer + call->rax} : (Range){0};
+}
+
+// A list that the copy cannot read counts as empty.
+static uint64_t vector_size(uint64_t address, uint64_t count) {
+  static struct iovec buffers[IOV_MAX];
+  uint64_t sum = 0;
+  if (count > IOV_MAX || !copy_from_process(address, buffers, count * sizeof *buffers)) return 0;
+  while (count-- > 0) sum += MIN(buffers[count].iov_len, UINT32_MAX);
+  return sum;
+}
+
+static uint64_t message_size(uint64_t address) {
+  struct msghdr message;
+  return copy_from_process(address, &message, sizeof message)
+             ? vector_size((uint64_t)message.msg_iov, message.msg_iovlen)
+             : 0;
+}
+
+// Returns how much data a call of the copy may transfer.
+uint64_t data_size(const Registers *call) {
+  uint64_t list = call_argument(call, IO_BUFFER), count = call_argument(call, IO_SIZE), sum = 0;
+  switch (info_of(call)->data) {
+  case DATA_BUFFER:
+    return count;
+  case DATA_RANDOM:
+    return call_argument(call, 1);
+  case DATA_VECTOR:
+    return vector_size(list, count);
+  case DATA_MESSAGE:
+    return message_size(list);
+  case DATA_MESSAGES:
+    for (size_t index = 0; index < MIN(count, IOV_MAX); index++)
+      sum += message_size(list + index * sizeof(struct mmsghdr));
+    return sum;
   default:
-    return none;
+    return 0;
   }
 }
 

@@ -1,8 +1,10 @@
 #pragma once
+#include "call-table.h"
 #include "memory.h"
 
-#define UNUSUAL_MAPPING "it changed a mapping in a way that only works at home"
-
+bool is_plain_futex(const Registers *call);
+bool is_cpu_clock(clockid_t clock);
+bool names_other_memory(const Registers *call);
 bool overlaps(uint64_t start, uint64_t size, RegionKind least_kind);
 bool is_local_futex(const Registers *call);
 bool reads_cpu_clock(const Registers *call);
@@ -11,8 +13,5 @@ bool is_memory_call(const Registers *call);
 bool changes_only_anonymous_memory(const Registers *call);
 int open_flags(const Registers *call);
 const char *why_call_needs_home(const Registers *call);
-Range input_buffer(const Registers *call);
 bool is_file_write(const Registers *call);
 bool is_file_transfer(const Registers *call);
-bool may_move_position(const Registers *call);
-bool keeps_delegations(const Registers *call);

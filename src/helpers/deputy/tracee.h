@@ -14,6 +14,7 @@ typedef struct {
   int64_t thread_cpu_ns, process_cpu_ns; // CPU time of the copy; only set for calls that read a CPU clock
   int64_t peak_kb;                       // the copy's largest resident size; only set for getrusage(2)
   int64_t blocked_ns;                    // time that the call took at home
+  uint64_t data_bytes;                   // what the call may transfer
   uint64_t robust_list, tid_address;     // what the kernel reads and clears when the thread exits, or 0
   Range carried[MAX_CALL_BUFFERS];       // the places of the call's buffers in the original, or zeros
   uint64_t components;                   // XSAVE components in `vectors`, packed after the FXSAVE area

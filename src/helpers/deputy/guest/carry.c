@@ -33,6 +33,7 @@ void carry_buffers(Thread *thread, TripKind kind) {
   Context *context = &thread->context;
   CallBuffers buffers = buffers_of(&context->registers);
   memset(context->carried, 0, sizeof context->carried);
+  context->data_bytes = kind == TRIP_CALL ? data_size(&context->registers) : 0;
   for (int index = 0; kind == TRIP_CALL && index < MAX_CALL_BUFFERS; index++) {
     CallBuffer buffer = buffers.each[index];
     uint64_t address = call_argument(&context->registers, buffer.position), size = size_to_carry(buffer, address);

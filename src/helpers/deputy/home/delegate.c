@@ -187,14 +187,14 @@ void follow_file_use(const Message *message) {
 void update_delegations(const Registers *call) {
   unsigned number = call_argument(call, IO_DESCRIPTOR);
   Descriptor descriptor;
-  if (!keeps_delegations(call))
+  if (!has_trait(call, KEEPS_FILES))
     for (int each = 0; each < MAX_DELEGATED; each++) revoke_file(each);
   if (number >= MAX_DELEGATED) return;
   Slot *slot = &slots[number];
   if (call->orig_rax == SYS_close) {
     revoke_file(number);
     *slot = (Slot){0};
-  } else if (slot->watch > 0 && may_move_position(call)) {
+  } else if (slot->watch > 0 && has_trait(call, SEEKS)) {
     if (!describe_descriptor(process_id, number, &descriptor)) fail("its descriptor %u cannot be read", number);
     slot->position = descriptor.position;
     link_send((Header){.type = MSG_POSITION, .address = number, .value = slot->position}, NULL);

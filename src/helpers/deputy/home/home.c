@@ -1,5 +1,6 @@
 // The deputy: sends a process to the node that the agent's request names, serves it there, and takes it back.
 #include "home.h"
+#include "../call-table.h"
 #include "../cpu/traps.h"
 #include "../events.h"
 #include "../memory.h"
@@ -78,7 +79,7 @@ static void receive_progress(const Message *message) {
 static void accept_eviction(uint64_t why) {
   const char *const reasons[EVICT_REASONS] = {
       [EVICT_REQUESTED] = "the other node evicted it",
-      [EVICT_CALL] = "it made a system call that only works at home",
+      [EVICT_CALL] = UNUSUAL_CALL,
       [EVICT_EXIT] = "it ended",
       [EVICT_MUTEX] = "it uses a robust mutex in shared memory",
       [EVICT_COST] = "the checkpoints that protect it took too much time",

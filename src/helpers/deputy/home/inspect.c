@@ -79,8 +79,8 @@ const char *notice_descriptor(int descriptor) {
 }
 
 bool reads_own_memory_figures(const Registers *call) {
-  bool is_transfer = is_file_transfer(call) || call->orig_rax == SYS_readv || call->orig_rax == SYS_preadv;
-  return has_opened_own_memory && is_transfer && shows_own_memory(descriptor_name(call_argument(call, IO_DESCRIPTOR)));
+  return has_opened_own_memory && has_trait(call, READS_FILE) &&
+         shows_own_memory(descriptor_name(call_argument(call, IO_DESCRIPTOR)));
 }
 
 const char *why_descriptors_stay(void) {

@@ -1,6 +1,7 @@
 // Hides from the program how tracing changes its signals. The kernel queues ignored signals for a traced process, and
 // passes over a thread that is in a ptrace stop. See signal(7).
 #include "signals.h"
+#include "../call-table.h"
 #include "../linux.h"
 #include "confine.h"
 #include "state.h"
@@ -60,22 +61,11 @@ void unblock_signals(Thread *thread) {
   thread->added_signals = 0;
 }
 
-// Returns true for a call that an interruption would cut short, or restart with its whole timeout.
-static bool minds_interruption(long number) {
-  const long numbers[] = {
-      SYS_read,    SYS_readv,   SYS_write,     SYS_writev,     SYS_recvfrom,   SYS_recvmsg,         SYS_recvmmsg,
-      SYS_sendto,  SYS_sendmsg, SYS_sendmmsg,  SYS_sendfile,   SYS_splice,     SYS_copy_file_range, SYS_accept,
-      SYS_accept4, SYS_connect, SYS_getrandom, SYS_epoll_wait, SYS_semtimedop, SYS_rt_sigtimedwait, SYS_pause};
-  for (size_t index = 0; index < COUNT(numbers); index++)
-    if (numbers[index] == number) return true;
-  return false;
-}
-
 // Keeps ignored signals from interrupting the call that the thread is entering.
 void shield_call(Thread *thread, const Registers *call) {
   bool is_epoll = call->orig_rax == SYS_epoll_pwait || call->orig_rax == SYS_epoll_pwait2;
   bool has_own_mask = call_argument(call, 4) != 0; // epoll_pwait(epoll, events, count, timeout, mask)
-  if (is_epoll ? !has_own_mask : minds_interruption(call->orig_rax)) block_signals(thread, ignored);
+  if (is_epoll ? !has_own_mask : has_trait(call, SHIELDED)) block_signals(thread, ignored);
 }
 
 // Returns true if the thread's call is shielded from a signal that is no longer ignored.

@@ -17,6 +17,7 @@
 // trip that is declined, or only changes the memory map, leaves the thread IDLE. Between stays it is RUNNING, and
 // belongs to freeze.c.
 #include "trip.h"
+#include "../buffers.h"
 #include "../calls.h"
 #include "../link.h"
 #include "../linux.h"
@@ -126,7 +127,7 @@ static bool declines_call(const Thread *thread, const Registers *call) {
   if (reason != NULL) recall(reason);
   if (stay.is_recalling || delegate_for(call)) return true;
   // The home would hold such a buffer several times: in the original, its twins, the log and the checkpoint.
-  if (protection != PROTECTION_NONE && is_file_transfer(call) && call_argument(call, IO_SIZE) > stay.max_log_bytes)
+  if (protection != PROTECTION_NONE && thread->context.data_bytes > stay.max_log_bytes)
     recall("it read or wrote a very large block");
   return stay.is_recalling || (threads->state <= PARKED && yields_to_main(thread));
 }
