@@ -24,6 +24,7 @@ static Clocks sample;
 static int64_t monotonic_offset, realtime_offset, boottime_offset;
 // For clock.S, by clock id. Zero leaves a clock to the tracer.
 static _Atomic int64_t *const shared_offsets = (_Atomic int64_t *)CLOCK_OFFSETS;
+static _Atomic int64_t *const shared_floors = (_Atomic int64_t *)(CLOCK_OFFSETS + CLOCK_FLOORS);
 
 // The copy inherits the offsets and the recorded answers.
 void share_clock_pages(void) {
@@ -54,6 +55,10 @@ void receive_clocks(const Message *message) {
   shared_offsets[CLOCK_MONOTONIC] = monotonic_offset;
   shared_offsets[CLOCK_REALTIME] = monotonic_offset + realtime_offset;
   shared_offsets[CLOCK_BOOTTIME] = monotonic_offset + boottime_offset;
+  shared_floors[CLOCK_MONOTONIC_COARSE] = sample.coarse_monotonic;
+  shared_floors[CLOCK_REALTIME_COARSE] = sample.coarse_realtime;
+  shared_offsets[CLOCK_MONOTONIC_COARSE] = monotonic_offset - COARSE_LAG;
+  shared_offsets[CLOCK_REALTIME_COARSE] = monotonic_offset + realtime_offset - COARSE_LAG;
 }
 
 // Returns -1 for a clock that only the original can read.

@@ -1,4 +1,4 @@
-// The copy's vdso(7) has the home's bytes, since unwinders and dlsym(3) read them. Its clock_gettime jumps to clock.S,
+// The copy's vdso(7) has the home's bytes, since unwinders and dlsym(3) read them. Its clock functions jump to clock.S,
 // and the other functions that depend on the node fault at once.
 #include "vdso.h"
 #include "../memory.h"
@@ -10,13 +10,14 @@
 #define CLOCK_CODE (GADGET_PAGE + CLOCK_CODE_START)
 #define FUNCTION_ALIGNMENT 16
 
-extern const uint8_t clock_code[], clock_arguments_saved[], clock_called[], clock_code_end[];
+extern const uint8_t clock_code[], clock_common[], clock_arguments_saved[], clock_called[], clock_code_end[];
 
-static const struct __attribute__((packed)) {
+typedef struct __attribute__((packed)) {
   uint8_t move_to_rax[2];
   uint64_t address;
   uint8_t jump_to_rax[2];
-} jump = {{0x48, 0xb8}, CLOCK_CODE, {0xff, 0xe0}};
+} Jump;
+
 static const uint8_t halt = 0xf4;
 
 static Range vdso; // empty while every access to it faults
@@ -38,7 +39,10 @@ void install_vdso(void) {
   for (int entry = 0; entry < VDSO_COUNT; entry++)
     if (guest.setup.vdso[entry] != 0) write_memory(guest.setup.vdso[entry], &halt, sizeof halt);
   write_memory(CLOCK_CODE, clock_code, address_in_copy(clock_code_end) - CLOCK_CODE);
-  write_memory(guest.setup.vdso[VDSO_CLOCK_GETTIME], &jump, sizeof jump);
+  for (int entry = 0; entry < CLOCK_FUNCTIONS; entry++) {
+    Jump jump = {{0x48, 0xb8}, CLOCK_CODE + entry * CLOCK_FUNCTION_BYTES, {0xff, 0xe0}};
+    if (guest.setup.vdso[entry] != 0) write_memory(guest.setup.vdso[entry], &jump, sizeof jump);
+  }
   MUST_INJECT(threads, mprotect, vdso.start, vdso.end - vdso.start, PROT_READ | PROT_EXEC);
 }
 
@@ -49,18 +53,28 @@ bool is_inside_vdso(uint64_t address) {
   return address >= vdso.start && address < vdso.end;
 }
 
+// Returns the VdsoEntry of the clock function in which the thread has stopped, or -1.
+static int interrupted_function(const Registers *registers) {
+  uint64_t at = registers->rip;
+  for (int entry = 0; entry < CLOCK_FUNCTIONS; entry++) {
+    uint64_t start = guest.setup.vdso[entry];
+    if (start != 0 && at > start && at < start + sizeof(Jump)) return entry;
+  }
+  if (at < CLOCK_CODE || at >= address_in_copy(clock_code_end)) return -1;
+  if (at < address_in_copy(clock_common)) return (at - CLOCK_CODE) / CLOCK_FUNCTION_BYTES;
+  return MIN(registers->r10 >> 32, CLOCK_FUNCTIONS - 1);
+}
+
 // The original lacks clock.S, so a thread that has stopped there goes back to the start of its call. Returns true if
 // it had.
 bool rewind_clock_code(Registers *registers) {
-  uint64_t at = registers->rip, entry = guest.setup.vdso[VDSO_CLOCK_GETTIME];
-  bool is_in_jump = at > entry && at < entry + sizeof jump;
-  bool is_in_code = at >= CLOCK_CODE && at < address_in_copy(clock_code_end);
-  if (vdso.end == 0 || !(is_in_jump || is_in_code)) return false;
-  if (is_in_code && at >= address_in_copy(clock_arguments_saved)) {
-    set_call_argument(registers, 0, (clockid_t)registers->r8);
+  int entry = vdso.end == 0 ? -1 : interrupted_function(registers);
+  if (entry < 0) return false;
+  if (registers->rip >= address_in_copy(clock_arguments_saved) && registers->rip < address_in_copy(clock_code_end)) {
+    set_call_argument(registers, 0, registers->r8);
     set_call_argument(registers, 1, registers->r9);
   }
-  registers->rip = entry;
+  registers->rip = guest.setup.vdso[entry];
   registers->orig_rax = -1;
   return true;
 }
