@@ -10,7 +10,7 @@ import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { Protection } from '../../src/agent/jobs/adoption/state-files.ts';
 import { Mover } from '../support/deputy/moves.ts';
-import { compileDeputy } from '../support/deputy/program.ts';
+import { compileDeputy, compileTimeoutMs } from '../support/deputy/program.ts';
 
 const top = mkdtempSync(join(tmpdir(), 'farm-delegation-'));
 const program = join(top, 'farm-deputy');
@@ -39,7 +39,7 @@ const enter = [`--mount=/proc/${holder.pid}/ns/mnt`, '--wd=.'];
 const shell = (line: string, input?: Buffer): string =>
   String(execFileSync('nsenter', [...enter, 'sh', '-ec', line], { input })).trim();
 
-beforeAll(() => Promise.all([once(holder.stdout, 'data'), compileDeputy(program)]));
+beforeAll(() => Promise.all([once(holder.stdout, 'data'), compileDeputy(program)]), compileTimeoutMs);
 afterAll(() => {
   holder.stdin.end();
   rmSync(top, { recursive: true });

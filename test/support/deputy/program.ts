@@ -1,7 +1,9 @@
 // Compiles farm-deputy with sanitizers, once for each version of its source.
+import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { promisify } from 'node:util';
 
 const top = join(import.meta.dirname, '../../..');
 const otherCpu = join(import.meta.dirname, 'other-cpu.c');
@@ -22,15 +24,13 @@ function sourceHash(): string {
   return hash.digest('hex');
 }
 
+/** Compiling takes half a minute of CPU time, and may have to wait for another test file that does it. */
+export const compileTimeoutMs = 600_000;
+
 export async function compileDeputy(output: string): Promise<void> {
   const cached = join(top, '.farm', 'deputy', sourceHash());
-  if (!existsSync(cached)) {
-    const { compileC } = await import(join(top, 'scripts/compile-c.mjs'));
-    const partial = `${cached}.${process.pid}`;
-    mkdirSync(dirname(cached), { recursive: true });
-    const failure = compileC('deputy', partial, [...flags, otherCpu]);
-    if (failure !== undefined) throw new Error(failure);
-    renameSync(partial, cached);
-  }
+  mkdirSync(dirname(cached), { recursive: true });
+  const compile = [process.execPath, join(import.meta.dirname, 'compile.mjs'), cached, ...flags, otherCpu];
+  await promisify(execFile)('flock', [`${cached}.lock`, ...compile]);
   copyFileSync(cached, output);
 }

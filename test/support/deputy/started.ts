@@ -6,12 +6,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, onTestFinished } from 'vitest';
 import { Mover } from './moves.ts';
-import { compileDeputy } from './program.ts';
+import { compileDeputy, compileTimeoutMs } from './program.ts';
 
 export const top: string = mkdtempSync(join(tmpdir(), 'farm-deputy-'));
 export const program: string = join(top, 'farm-deputy');
 chmodSync(top, 0o711);
-beforeAll(() => compileDeputy(program));
+beforeAll(() => compileDeputy(program), compileTimeoutMs);
 afterAll(() => rmSync(top, { recursive: true }));
 
 /** The result of `finish` for a program that has noticed nothing. */
