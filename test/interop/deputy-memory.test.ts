@@ -3,10 +3,10 @@ import { execFileSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { bytesSoFar, loseNode, startInterpreter } from '../support/deputy/interpreter.ts';
 import { Mover } from '../support/deputy/moves.ts';
-import { program, startPython, top } from '../support/deputy/started.ts';
+import { program, top } from '../support/deputy/started.ts';
 
 const megabyte = 2 ** 20;
 const data = Buffer.concat([Buffer.alloc(4096), randomBytes(4 * megabyte - 4096)]);
@@ -32,28 +32,6 @@ function newFile(directory = local): string {
   writeFileSync(path, data);
   chmodSync(path, 0o666);
   return path;
-}
-
-async function startInterpreter() {
-  const started = await startPython('memory');
-  const lines = createInterface(started.child.stdout)[Symbol.asyncIterator]();
-  onTestFinished(() => expect(started.mover.errors).toBe(''));
-  async function run(expression: string): Promise<string> {
-    started.child.stdin.write(`${expression}\n`);
-    return (await lines.next()).value;
-  }
-  return { ...started, run };
-}
-
-function loseNode(mover: Mover) {
-  mover.guest?.kill('SIGKILL');
-  return mover.ended();
-}
-
-/** The first report may have been written before the latest transfer. */
-async function bytesSoFar(mover: Mover): Promise<number> {
-  await mover.linkBytes();
-  return await mover.linkBytes();
 }
 
 const endings = [
@@ -130,14 +108,27 @@ describe('mappings that are made away', () => {
   });
 });
 
+test.each(['before', 'after'])('a writable copy of a file that is mapped %s leaving stays at home', async (when) => {
+  const { run, mover } = await startInterpreter();
+  const path = newFile();
+  if (when === 'after') await mover.leave(required);
+  await run(`(m := mapped('${path}', mmap.MAP_PRIVATE, ${writable})), store(m, PAGE, 7), os.getppid()`);
+  if (when === 'before') await mover.leave(required);
+  expect(await run('m[0]')).toBe('0');
+  writeFileSync(path, 'a', { flag: 'r+' });
+  expect(await run('m[0], m[PAGE]')).toBe('(97, 7)');
+  expect(await mover.recall()).toMatchObject(calledHome);
+});
+
 describe.each([
-  ['a local', local],
-  ['a remote', remote],
-])('a read-only shared mapping of %s file', (_, directory) => {
+  ['shared', 'local', local, 'mmap.MAP_SHARED'],
+  ['shared', 'remote', remote, 'mmap.MAP_SHARED'],
+  ['private', 'local', local, 'mmap.MAP_PRIVATE'],
+])('a read-only %s mapping of a %s file', (_, _kind, directory, flags) => {
   async function startReader(path: string) {
     const reader = await startInterpreter();
     await reader.mover.leave(required);
-    expect(await reader.run(`sample(m := mapped('${path}'))`)).toBe('0');
+    expect(await reader.run(`sample(m := mapped('${path}', ${flags}))`)).toBe('0');
     return reader;
   }
 
@@ -148,6 +139,16 @@ describe.each([
     expect(await run('(d := md5(m))')).toBe(md5);
     expect(await loseNode(mover)).toMatchObject(survived);
     expect(await run('d')).toBe(md5);
+  });
+
+  test('can be overwritten before the loss of the node, whenever it was read', async () => {
+    const path = newFile(directory);
+    const { run, mover } = await startReader(path);
+    expect([await run('md5(m)'), await run('(d := md5(m))')]).toEqual([md5, md5]);
+    mover.guest?.kill('SIGSTOP');
+    writeFileSync(path, Buffer.alloc(data.length, 1));
+    expect(await loseNode(mover)).toMatchObject(survived);
+    expect(await run('d, m[0]')).toBe(`('${md5}', 1)`);
   });
 
   test.each([
@@ -210,9 +211,9 @@ describe("a file of the nodes' image", () => {
 describe('memory that is inherited by fork', () => {
   const megabytes = 32;
 
-  async function startFamily() {
+  async function startFamily(allocate = 'filled') {
     const { run } = await startInterpreter();
-    await run(`(a := filled(${megabytes}))`);
+    await run(`len(a := ${allocate}(${megabytes}))`);
     async function forkWorker() {
       const pid = Number(await run('fork_worker()'));
       return { pid, mover: new Mover(program, top, pid), run: (line: string) => run(`ask(${pid}, "${line}")`) };
@@ -234,8 +235,8 @@ describe('memory that is inherited by fork', () => {
     expect(await second.run('md5(a)')).toBe(atHome);
   });
 
-  test.each(endings)('has its changes after %s, and is otherwise still shared', async (_, end, status) => {
-    const parent = await startFamily();
+  test.each(endings)('has its changes after %s, and is otherwise still shared', async (name, end, status) => {
+    const parent = await startFamily(name === 'a return' ? 'filled_heap' : 'filled');
     const { run, mover, pid } = await parent.forkWorker();
     const original = await parent.run('md5(a)');
     await mover.leave(required);
@@ -244,6 +245,27 @@ describe('memory that is inherited by fork', () => {
     expect([await run('md5(a)'), await parent.run('md5(a)')]).toEqual([changed, original]);
     const ownKb = Number(/Private_Dirty:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/smaps_rollup`, 'utf8'))?.[1]);
     expect(ownKb).toBeLessThan((1024 * megabytes) / 2);
+  });
+
+  test.each(endings)('in the heap can shrink and grow again before %s', async (_, end, status) => {
+    const parent = await startFamily('filled_heap');
+    const { run, mover } = await parent.forkWorker();
+    await mover.leave(required);
+    const top = Number(await run('(d := md5(a)) and heap_end()'));
+    expect(Number(await run('libc.free(a) and 0 or heap_end()'))).toBeLessThan(top - 16 * megabyte);
+    const grown = await run('md5(b := filled_heap(2))');
+    expect(await end(mover)).toMatchObject(status);
+    expect([await run('d'), await run('md5(b)')]).toEqual([await parent.run('md5(a)'), grown]);
+  });
+
+  test('keeps a process at home that would have to be held twice there, unless its user asks', async () => {
+    const parent = await startInterpreter();
+    // Each part is too small to count as inherited memory.
+    await parent.run('(a := filled(84)), [call(MPROTECT, address(a) + 12 * MEGABYTE * n, PAGE, 0) for n in range(7)]');
+    const mover = new Mover(program, top, Number(await parent.run('fork_worker()')));
+    expect(await mover.leave(required)).toMatchObject({ hasLeft: false, needsConsent: true });
+    await mover.ended();
+    expect(await mover.leave()).toMatchObject({ hasLeft: true, isProtected: true });
   });
 
   test('can be freed away, before the loss of its node', async () => {

@@ -1,10 +1,12 @@
-// Weighs what one stay of an adopted process costs its home against what it saves there. All times are milliseconds of
-// CPU time, except `now`. See docs/jobs/adoption.md.
+// Weighs what one stay of an adopted process costs, its home or the program itself, against what it saves. All times
+// are milliseconds of CPU time, except `now`. See docs/jobs/adoption.md.
 
-/** A stay pays if it costs the home less than this share of the time used away, which includes the guest's overhead. */
+/** A stay pays if it costs the home less than this share of the program's own computing away. */
 export const maxHomeShare = 0.7;
 /** Less activity than this says nothing about a stay. */
 const minSampleMs = 150;
+/** A guest may lose this much time while it loads its code. */
+const loadingMs = 400;
 /** A deputy uses up to this share of a CPU for a process that only waits. */
 const idleDeputyCpus = 0.02;
 /** A stay may lose this part of its gain in a phase of many system calls, up to a limit. */
@@ -13,8 +15,13 @@ const tolerance = { shareOfGain: 0.25, maxMs: 10_000 };
 /** The totals of a stay. `homeMs` includes the departure, and at last the return. */
 export interface StayTimes {
   readonly homeMs: number;
+  /** The program's own computing. */
   readonly awayMs: number;
+  /** The time that being away has taken from the program, whatever the cause. */
+  readonly lostMs?: number;
 }
+
+const lostAfterLoading = ({ lostMs = 0 }: StayTimes): number => Math.max(0, lostMs - loadingMs);
 
 export class StayAccount {
   readonly departureMs: number;
@@ -22,6 +29,7 @@ export class StayAccount {
   /** The CPU time that the stay has saved its home so far. It begins negative. */
   gainMs: number;
   private bestGainMs: number;
+  private hasFailed = false;
   private updatedAt: number;
 
   constructor(departureMs: number, now: number) {
@@ -33,9 +41,17 @@ export class StayAccount {
   }
 
   update(times: StayTimes, now: number): void {
-    const costMs = Math.max(0, times.homeMs - this.times.homeMs - idleDeputyCpus * (now - this.updatedAt));
+    const idleMs = idleDeputyCpus * (now - this.updatedAt);
+    const homeMs = times.homeMs - this.times.homeMs;
+    // A program that loses more time than it computes would be faster at home, even beside another one. A trip counts
+    // on both sides, so only the greater cost is taken.
+    const lostMs = maxHomeShare * (lostAfterLoading(times) - lostAfterLoading(this.times));
+    const costMs = Math.max(0, homeMs - idleMs, lostMs - idleMs);
     this.gainMs += maxHomeShare * (times.awayMs - this.times.awayMs) - costMs;
     this.bestGainMs = Math.max(this.bestGainMs, this.gainMs);
+    // The allowance for loading is withdrawn from a stay that fails, so that its program rests for longer.
+    if (this.isLosing && !this.hasFailed) this.gainMs -= maxHomeShare * Math.min(times.lostMs ?? 0, loadingMs);
+    this.hasFailed ||= this.isLosing;
     this.times = times;
     this.updatedAt = now;
   }

@@ -8,8 +8,8 @@ import { maxNodeId } from '../map/map.ts';
 import { defineCall, readNothing } from './envelope.ts';
 import { readJobOffer } from './moves.ts';
 
-/** Version of the messages between the two sides of farm-deputy. Raise it whenever they change incompatibly. */
-export const deputyProtocol = 4;
+/** Version of the messages between the two sides of farm-deputy. Raise it, and `PROTOCOL` there, whenever they change. */
+export const deputyProtocol = 5;
 /** One key of 32 bytes for each direction. */
 export const deputyKeyBytes = 64;
 

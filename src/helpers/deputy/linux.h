@@ -28,12 +28,17 @@ enum { SCAN_WP_MATCHING = 1 };
 enum { IS_WP_ALLOWED = 1, IS_WRITTEN = 2, IS_FILE = 4, IS_PRESENT = 8, IS_SWAPPED = 16, IS_ZERO_PAGE = 32 };
 
 // The clock id of another process's CPU time: include/linux/posix-timers.h.
-#define PROCESS_CPU_CLOCK(pid) ((clockid_t)(~(unsigned)(pid) << 3 | 2))
+#define PROCESS_CLOCK(pid, kind) ((clockid_t)(~(unsigned)(pid) << 3 | (kind)))
+enum { CPUCLOCK_PROF, CPUCLOCK_VIRT, CPUCLOCK_SCHED }; // the sampled time in all, and in user mode; the exact time
+#define PROCESS_CPU_CLOCK(pid) PROCESS_CLOCK(pid, CPUCLOCK_SCHED)
 #define IS_THREAD_CLOCK(clock) (((clock)&4) != 0)
 #define PID_OF_CLOCK(clock) (~((clock) >> 3))
 
 // The si_code of a SIGSYS from a filter: SYS_SECCOMP in seccomp(2).
 enum { SI_SECCOMP = 1 };
+
+// madvise(2), Linux 6.1.
+enum { ADVICE_COLLAPSE = 25 };
 
 enum { NR_FCHMODAT2 = 452 };
 #define SYSCALL_INSTRUCTION_BYTES 2

@@ -27,6 +27,7 @@ void write_memory(uint64_t address, const void *from, size_t size) {
 
 // Reads as the process itself would. Returns false where it would fault.
 bool copy_from_process(uint64_t address, void *to, size_t size) {
+  // cppcheck-suppress ctuuninitvar ; the kernel fills the buffer
   struct iovec local = {to, size}, remote = {(void *)address, size};
   return process_vm_readv(process_id, &local, 1, &remote, 1, 0) == (ssize_t)size;
 }

@@ -3,6 +3,8 @@
 #include "cpu/traits.h"
 #include "system.h"
 
+// The same as `deputyProtocol` in the agent.
+#define PROTOCOL 5
 // Loaded pages come with this much of the next one, to complete an instruction for guest/guards.c.
 #define LOOKAHEAD_BYTES 3
 #define LOAD_BYTES (128 * 1024UL)
@@ -25,7 +27,7 @@ typedef enum {
   MSG_REGION,    // a Region, or nothing, replaces `value` bytes at `address`
   MSG_FETCH,     // asks for `value` bytes at `address`
   MSG_FORGET,    // home no longer has `value` bytes at `address`
-  MSG_SIGNAL,    // a signal is pending, so the thread must make a trip
+  MSG_SIGNAL,    // a signal is pending, so the thread must make a trip; `value`: 1 if it asks the program to end
   MSG_RECALL,    // asks for all threads and memory
   MSG_EXITED,    // the trip has ended the thread
   // From guest to home.
@@ -36,6 +38,7 @@ typedef enum {
   MSG_DIGEST,      // of the next block of inherited memory, or nothing if this node has no more
   MSG_LEND,        // pages at `address` that both sides have from now on
   MSG_UNPROTECTED, // the home may forget its checkpoint and log
+  MSG_EXPOSED,     // no replay is possible until the next checkpoint
   MSG_UNCHANGED,   // the new checkpoint keeps `value` bytes at `address` from the previous one
   MSG_PROGRESS,    // Progress
   MSG_EVICT,       // asks to be recalled; `value`: EvictReason
@@ -109,7 +112,7 @@ typedef struct {
   uint64_t components, stack_limit;
   int64_t nice, pid;
   Range command_line; // with the environment; it stays lent, for ps(1)
-  uint64_t protection, cpu_model, max_log_bytes;
+  uint64_t protection, is_asked, cpu_model, max_log_bytes;
   int64_t max_replay_ns; // a replay that takes more CPU time has gone astray
   Traits traits;
 } Setup;
@@ -128,7 +131,8 @@ typedef struct {
 
 typedef struct {
   int64_t cpu_ns, overhead_ns;
-  int64_t clock_ns; // the monotonic clock as the program sees it
+  int64_t work_ns, lost_ns; // the program's own computing, and the time that being away has taken from it
+  int64_t clock_ns;         // the monotonic clock as the program sees it
   uint64_t memory, trips, delegated_bytes;
 } Progress;
 

@@ -9,13 +9,16 @@ typedef enum {
   REGION_ANONYMOUS, // private memory, which the copy owns
   REGION_DATA,      // writable private file mapping, or inherited memory; the copy owns these too
   REGION_FILE,      // read-only file mapping, loaded on demand
-  REGION_HOME,      // shared, device or kernel memory, which only the original accesses
+  REGION_HOME,      // shared, device or kernel memory, or a data file, which only the original accesses
 } RegionKind;
 
 typedef struct {
   uint64_t start, end;
   uint32_t kind, protection;
-  bool is_stack, is_locked, is_shared;
+  bool is_stack, is_heap, is_locked, is_shared;
+  bool is_huge;      // the program has asked for huge pages
+  bool is_data_file; // its file is no part of a program, and so may change at any time
+  bool is_watched;   // the home watches that file for writers
   bool is_inherited; // large anonymous memory whose pages a parent or child has too
   bool is_special;   // belongs to the kernel, a device or the shelf, so it changes only at home
   bool is_shelf;

@@ -180,10 +180,20 @@ void check_not_killed(void) {
   if (strtoull(pending + strlen("\nShdPnd:"), NULL, 16) & SIGNAL_BIT(SIGKILL)) fail_as_ended();
 }
 
-// Returns a limit of the traced process, by its name in proc_pid_limits(5).
-uint64_t soft_limit(const char *name) {
-  const char *found = strstr(read_proc(process_id, "limits"), name);
+// Returns a soft limit from the text of proc_pid_limits(5).
+uint64_t limit_in(const char *limits, const char *name) {
+  const char *found = strstr(limits, name);
   uint64_t limit;
   if (found == NULL) fail("its limits cannot be read");
   return sscanf(found + strlen(name), "%lu", &limit) == 1 ? limit : RLIM_INFINITY;
+}
+
+uint64_t soft_limit(const char *name) { return limit_in(read_proc(process_id, "limits"), name); }
+
+// Returns a field of proc_pid_stat(5), from the fourth on.
+uint64_t stat_field(int number) {
+  char *at = strrchr(read_proc(process_id, "stat"), ')');
+  for (int field = 2; field < number && at != NULL; field++) at = strchr(at + 1, ' ');
+  if (at == NULL) fail("/proc/%d/stat has too few fields", process_id);
+  return strtoull(at, NULL, 10);
 }

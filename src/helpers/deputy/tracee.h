@@ -59,6 +59,7 @@ typedef struct {
   uint64_t signal_mask;     // saved while the thread executes a single instruction
   uint64_t added_signals;   // blocked by the tracer for the moment
   int64_t away_ns, stay_ns; // CPU time of earlier stays, and of this one
+  bool has_joined_stop;     // since a group stop has ended its stay
   bool is_transferring;     // completes the interrupted transfer in `context`
 } Thread;
 
@@ -88,4 +89,6 @@ long inject_call(const Thread *thread, long number, const uint64_t arguments[6])
 long check_call(long result, const char *what);
 int take_descriptor(int number);
 void check_not_killed(void);
+uint64_t limit_in(const char *limits, const char *name);
 uint64_t soft_limit(const char *name);
+uint64_t stat_field(int number);

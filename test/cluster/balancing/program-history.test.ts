@@ -34,6 +34,15 @@ describe('a stay', () => {
     expect(account.isLosing).toBe(true);
   });
 
+  test('is losing once the program loses more time than it computes, although its home has no work', () => {
+    const isLosingAfter = (awayMs: number, lostMs: number): boolean => {
+      const account = new StayAccount(50, 0);
+      account.update({ homeMs: 50, awayMs, lostMs }, awayMs + lostMs);
+      return account.isLosing;
+    };
+    expect([isLosingAfter(150, 1350), isLosingAfter(20, 380), isLosingAfter(6000, 4000)]).toEqual([true, false, false]);
+  });
+
   test('loses nothing while its process sleeps', () => {
     const account = stay(50, 0);
     account.update({ homeMs: 10_000, awayMs: 0 }, 3_600_000);

@@ -1,11 +1,12 @@
 """Runs Python expressions for the tests of mappings and buffers. Each line of input gets one line: its value."""
-import ctypes, errno, hashlib, mmap, os, sys
+import ctypes, errno, hashlib, mmap, os, signal, sys, threading, time
 
 PAGE, MEGABYTE = 1 << 12, 1 << 20
 libc = ctypes.CDLL(None, use_errno=True)
 libc.mmap.restype = ctypes.c_long
-libc.syscall.restype = ctypes.c_long
-READ, WRITE, MPROTECT, FUTEX = 0, 1, 10, 202
+libc.syscall.restype = libc.malloc.restype = ctypes.c_long
+READ, WRITE, MPROTECT, BRK, FUTEX = 0, 1, 10, 12, 202
+M_MMAP_MAX = -4
 
 
 def call(number, *arguments):
@@ -48,6 +49,63 @@ def filled(megabytes):
     for _ in range(megabytes):
         area.write(os.urandom(MEGABYTE))
     return area
+
+
+def filled_heap(megabytes):
+    libc.mallopt(M_MMAP_MAX, 0)
+    area = (ctypes.c_ubyte * (megabytes * MEGABYTE)).from_address(libc.malloc(megabytes * MEGABYTE))
+    with open("/dev/urandom", "rb", buffering=0) as source:
+        assert source.readinto(area) == len(area)
+    return area
+
+
+def heap_end():
+    return call(BRK, 0)
+
+
+def huge(megabytes):
+    area = mmap.mmap(-1, megabytes * MEGABYTE, mmap.MAP_PRIVATE)
+    area.madvise(mmap.MADV_HUGEPAGE)
+    change(area)
+    return area
+
+
+def change(area):
+    for offset in range(0, len(area), PAGE):
+        area[offset] ^= 1
+
+
+def compute_until_signal(number, area):
+    """Changes all of `area`, says so, and then makes no system call until the signal's handler has run."""
+    caught = []
+    signal.signal(number, lambda *_: caught.append(number))
+    change(area)
+    print("computing", flush=True)
+    while not caught:
+        pass
+    return "handled"
+
+
+def start_idle_threads():
+    for _ in range(8):
+        threading.Thread(target=threading.Event().wait, daemon=True).start()
+
+
+def wait_among_threads():
+    """Waits for a lock until SIGINT. Python notices that only if the main thread gets it."""
+    start_idle_threads()
+    try:
+        print("waiting", flush=True)
+        threading.Event().wait()
+    except KeyboardInterrupt:
+        return "interrupted"
+
+
+def repeat(action, seconds):
+    end = time.monotonic() + seconds
+    while time.monotonic() < end:
+        for _ in range(100):
+            action()
 
 
 def serve(lines, output):

@@ -71,9 +71,11 @@ export class Mover {
   /** Resolves once the process is away, or has stayed. `key`: what the home believes the key to be. */
   async leave({
     protection = 'preferred',
+    isAsked = protection !== 'required',
     key = '',
   }: {
     protection?: Protection;
+    isAsked?: boolean;
     key?: string;
   } = {}): Promise<DeputyStatus> {
     const { home, guest } = this.network;
@@ -94,6 +96,7 @@ export class Mover {
       key || realKey,
       this.awayMs,
       protectionNumbers[protection],
+      Number(isAsked),
       ...this.delegation,
     ];
     writeState(this.directory, 'request', request.join(' '));

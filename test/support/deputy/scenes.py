@@ -294,7 +294,7 @@ def mapped_file():
     with tempfile.NamedTemporaryFile(buffering=0, delete=False) as file:
         file.write(b"old")
     reader = os.open(file.name, os.O_RDONLY)
-    view = mmap.mmap(reader, 3, mmap.MAP_PRIVATE, mmap.PROT_READ)
+    view = mmap.mmap(reader, 3, access=mmap.ACCESS_COPY)
     if sys.argv[2] == "before":
         writer = os.open(file.name, os.O_WRONLY)
     for _ in rounds():

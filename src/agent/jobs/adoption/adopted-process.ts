@@ -10,6 +10,7 @@ import { removeTree } from '../../../base/files/remove-tree.ts';
 import type { JobOffer } from '../../../cluster/balancing/job-admission.ts';
 import type { MoveReason } from '../../../cluster/balancing/situation.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
+import { deputyProtocol } from '../../../cluster/messages/adoption.ts';
 import type { MigrationBlocker } from '../../../cluster/messages/jobs.ts';
 import { jobIdOf } from '../mosrun/job-ids.ts';
 import type { ThisNode } from '../node/this-node.ts';
@@ -337,7 +338,7 @@ export class AdoptedProcess {
         if (reservation !== undefined) await cancel(this.node, reservation);
         reservation = await this.reserve(to, offer, neededFeatures, process);
       }
-      await this.depart(reservation, protection);
+      await this.depart(reservation, protection, reason === 'asked');
       const ms = Math.round(this.node.now() - began);
       this.node.log('info', 'adoption.done', { job: this.id, user: reservation.identity.uid, processes: 1, to, ms });
     } catch (error) {
@@ -377,11 +378,11 @@ export class AdoptedProcess {
     const job = this.options.jobs.of(pid);
     const [blocker] = this.blockersOf(process);
     if (blocker !== undefined) throw new FarmError('process.immovable', blocker.message, blocker.remedy);
-    // A deputy of 0.3.0 would take the request, but speaks an older protocol.
-    if (isRunning(this.record.deputy) && this.readStatus()?.isMirrored !== undefined)
+    // A deputy of another version would take the request, but speaks another protocol.
+    if (isRunning(this.record.deputy) && (this.readStatus()?.protocol ?? 0) !== deputyProtocol)
       throw new FarmError(
         'process.immovable',
-        'it is still controlled by a helper process of farm 0.3.0',
+        'it is still controlled by a helper process of another version of farm',
         'restart the program, so that it gets the current helper',
       );
     const maps = await readFile(`/proc/${pid}/maps`, 'latin1');
@@ -394,12 +395,13 @@ export class AdoptedProcess {
     };
   }
 
-  private async depart(reservation: Reservation, protection: Protection): Promise<void> {
+  private async depart(reservation: Reservation, protection: Protection, isAsked: boolean): Promise<void> {
     const { to, port, key, directories, identity } = reservation;
     this.requirePermitted(to); // the other node decides how long its reservation takes
     const { awayMs, moves } = this.record;
     const attempt = this.record.attempt + 1;
-    const request = [attempt, this.options.addressOf(to), port, key, awayMs, protectionNumbers[protection]];
+    const terms = [protectionNumbers[protection], Number(isAsked)];
+    const request = [attempt, this.options.addressOf(to), port, key, awayMs, ...terms];
     if (directories !== undefined && this.node.trust.sharesFiles) {
       const home = { id: this.node.self, directories: ownDirectories(this.node.versions.image) };
       request.push(...delegationWords(home, { id: to, directories }));

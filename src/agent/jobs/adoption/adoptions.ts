@@ -355,6 +355,7 @@ export class Adoptions {
     const { node, status, reservation } = one.stay;
     if (status !== undefined && node !== undefined)
       return describeStay({
+        pid,
         node,
         status,
         hasLeftForFiles: reservation?.offer.job.traffic.node === node,
@@ -368,13 +369,16 @@ export class Adoptions {
     const memory = isHeldByMemory
       ? 'this node is short of memory, but moving it would free none: its protection needs a copy here'
       : undefined;
+    const threads = this.busy.isCostlyToProtect(one)
+      ? 'it has several busy threads and makes regular system calls, so its protection would take too much time'
+      : undefined;
     const isSlowAway = one.tripRatio() >= notableTripRatio;
     const trips = isSlowAway
       ? `by its last stay, trips home would make it take ${Math.round(100 * one.tripRatio())} % longer on another node`
       : undefined;
     const unfit = [...one.unfitNodes()].slice(0, maxUnfitNotes).map(([id, why]) => `it avoids node ${id}: ${why}`);
-    const hint = hold?.isUnsuited || isSlowAway || one.needsConsent ? otherWaysHint : undefined;
-    return [one.lastReason, waits, memory, trips, ...unfit, hint].filter((note) => note !== undefined);
+    const hint = hold?.isUnsuited || isSlowAway || one.needsConsent || threads ? otherWaysHint : undefined;
+    return [one.lastReason, waits, memory, threads, trips, ...unfit, hint].filter((note) => note !== undefined);
   }
 
   private protectionOf(one: AdoptedProcess): HpcJob['protection'] {
@@ -415,6 +419,7 @@ export class Adoptions {
   private recallWithoutConsent(one: AdoptedProcess): void {
     const { host, isUnprotected, goingTo } = one;
     if (host === undefined || !isUnprotected || goingTo !== undefined || one.hasConsentFor(host)) return;
+    if (one.stay.status?.isEnding) return;
     if (this.placer !== undefined && hasRoomAtHome(one)) void this.move(one.id, this.node.self, 'bring');
   }
 

@@ -17,6 +17,8 @@ import { YoungProcesses } from './young-processes.ts';
 
 /** Below this rate, in bytes per second, no process is busy with another node's files. */
 const minNetworkRate = 500_000;
+/** From this demand in CPUs, a process has several busy threads. */
+const severalThreadsCpus = 1.5;
 
 export interface CandidatesOptions {
   readonly which: AdoptMode;
@@ -119,7 +121,13 @@ export class Candidates {
 
   /** Returns the nodes to which consent lets the balancer send a process; undefined stands for all. */
   nodesOpenTo(one: AdoptedProcess): ReadonlySet<number> | undefined {
-    return one.needsConsent || this.isShortOfMemory ? consentedNodes(one.consent()) : undefined;
+    const needsConsent = one.needsConsent || this.isShortOfMemory || this.isCostlyToProtect(one);
+    return needsConsent ? consentedNodes(one.consent()) : undefined;
+  }
+
+  /** With several busy threads, each system call needs a checkpoint. */
+  isCostlyToProtect(one: AdoptedProcess): boolean {
+    return this.hasBusyThreads(one) && one.prospect.makesRegularCalls() === true;
   }
 
   /** Returns true if none of the nodes that may have a process is up. */
@@ -149,6 +157,8 @@ export class Candidates {
     const unfit = one.unfitNodes();
     if (unfit.size > 0 && this.node.others().every((node) => unfit.has(node)))
       return { message: 'no other node can run it', isUnsuited: true };
+    if (objection === undefined && this.hasBusyThreads(one) && one.prospect.makesRegularCalls() === undefined)
+      return { message: 'the agent is still counting the system calls of its threads', isBrief: true };
     return objection && holdFor(objection);
   }
 
@@ -179,6 +189,10 @@ export class Candidates {
       avoided: new Set(one.unfitNodes().keys()),
       recalled: false,
     };
+  }
+
+  private hasBusyThreads(one: AdoptedProcess): boolean {
+    return (this.activityOf(one)?.cpu ?? 0) >= severalThreadsCpus;
   }
 
   /** The node's load is a second old, and may be that of processes which have ended or left since. */

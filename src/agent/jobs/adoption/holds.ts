@@ -19,8 +19,8 @@ export function holdFor(objection: NonNullable<ReturnType<Prospect['objection']>
       return {
         message:
           `moving this program did not pay: it cost this node ${Math.round(stay.homeMs)} ms of CPU time to compute ` +
-          `for ${Math.round(stay.awayMs)} ms elsewhere; the balancer tries again when the program has computed for ` +
-          `another ${Math.ceil(restMs / 1000)} s`,
+          `for ${Math.round(stay.awayMs)} ms elsewhere, where it lost ${Math.round(stay.lostMs ?? 0)} ms; the balancer ` +
+          `tries again when the program has computed for another ${Math.ceil(restMs / 1000)} s`,
         isUnsuited: true,
       };
     }

@@ -17,6 +17,8 @@ const agentMs = 25;
 const minCallSampleMs = 30;
 /** A program has started once it has loaded no library for this part of the CPU time before, or for `maxMs`. */
 const startUp = { share: 1 / 3, maxMs: 500 };
+/** Calls are regular from this many, and this many a second, over the latest `windowMs` of CPU time. */
+const regular = { calls: 3, perMs: 5 / 1000, windowMs: 2000, knownAfterMs: 300 };
 /** Only for a larger process is it worth asking how much memory it shares with its siblings. */
 const minSharingBytes = 64e6;
 
@@ -38,6 +40,8 @@ export class Prospect {
   private usedMs = 0;
   private code: { readonly bytes: number; readonly loadedAtMs: number } | undefined;
   private calls = { count: 0, atMs: 0, rate: 0 };
+  /** Its counts of calls since it has last loaded a library, as far as they lie in the window. */
+  private recentCalls: readonly { readonly count: number; readonly atMs: number }[] = [];
   private hasStayed = false;
   private unjudged: StayAccount | undefined;
   private trial: { readonly job: string; readonly bytes: number } | undefined;
@@ -55,10 +59,21 @@ export class Prospect {
     if (process.libraryBytes !== this.code?.bytes) {
       const isInherited = this.code === undefined && process.isForked;
       this.code = { bytes: process.libraryBytes, loadedAtMs: isInherited ? 0 : usedMs };
+      this.recentCalls = [];
     }
     if (usedMs - this.calls.atMs < minCallSampleMs) return;
     const count = countReadsAndWrites(process.pid);
     this.calls = { count, atMs: usedMs, rate: Math.max(0, count - this.calls.count) / (usedMs - this.calls.atMs) };
+    const inWindow = this.recentCalls.filter(({ atMs }) => usedMs - atMs <= regular.windowMs);
+    this.recentCalls = [...(inWindow.length > 0 ? inWindow : this.recentCalls.slice(-1)), this.calls];
+  }
+
+  /** Returns undefined until it has been watched for long enough. */
+  makesRegularCalls(): boolean | undefined {
+    const [first = this.calls] = this.recentCalls;
+    const [calls, spanMs] = [this.calls.count - first.count, this.calls.atMs - first.atMs];
+    if (spanMs < regular.knownAfterMs) return undefined;
+    return calls >= Math.max(regular.calls, regular.perMs * spanMs);
   }
 
   /** Returns why it should not leave now. `ignoresCalls`: mosrun -c. */
@@ -87,14 +102,15 @@ export class Prospect {
   }
 
   /** The deputy of an older version does not report its cost, so its stays are not judged. */
-  noteStatus({ hasLeft, cpuMs, homeCpuMs, departureCpuMs }: DeputyStatus): void {
+  noteStatus(status: DeputyStatus): void {
+    const { hasLeft, cpuMs, workMs = cpuMs, lostMs = 0, homeCpuMs, departureCpuMs } = status;
     if (this.trial === undefined || !hasLeft || homeCpuMs === undefined || departureCpuMs === undefined) return;
     const { history } = this.program;
     if (this.account === undefined) {
       this.account = new StayAccount(agentMs + departureCpuMs, this.node.now());
       history.noteDeparture(this.trial.bytes, this.account.departureMs);
     }
-    this.account.update({ homeMs: agentMs + homeCpuMs, awayMs: cpuMs }, this.node.now());
+    this.account.update({ homeMs: agentMs + homeCpuMs, awayMs: workMs, lostMs }, this.node.now());
     history.noteAge(this.usedMs + cpuMs);
     history.noteProgress(this.account);
   }

@@ -64,8 +64,10 @@ export type MosrunJob = ReturnType<typeof readMosrunJob>;
 export const protectionNumbers = { none: 0, preferred: 1, required: 2 } as const;
 export type Protection = keyof typeof protectionNumbers;
 
-/** Written by helpers/deputy/home/home.c. */
+/** Written by helpers/deputy/home/status.c. */
 export const readDeputyStatus = objectSchema({
+  /** Deputies up to 0.4.0 omit it. */
+  protocol: optional(integer),
   attempt: integer,
   /** `lost`: the deputy had to kill the process. */
   phase: enumOf(['away', 'home', 'ended', 'lost']),
@@ -81,10 +83,15 @@ export const readDeputyStatus = objectSchema({
   isMirrored: optional(flag),
   /** True if the process has stayed or come home only because it could not be protected. */
   needsConsent: optional(flag),
+  /** True while it handles SIGINT or SIGTERM without protection. That lasts for a few seconds. */
+  isEnding: optional(flag),
   checkpoints: optional(nonNegative),
   /** True if a following deputy detaches on SIGUSR1, and attaches again on SIGUSR2. */
   canDetach: optional(flag),
   cpuMs: nonNegative,
+  /** The program's own computing, and the time that being away has taken from it. Older deputies omit them. */
+  workMs: optional(nonNegative),
+  lostMs: optional(nonNegative),
   /** The CPU time of the deputy and the original: in the whole stay, and until it had left. Older deputies omit it. */
   homeCpuMs: optional(nonNegative),
   departureCpuMs: optional(nonNegative),

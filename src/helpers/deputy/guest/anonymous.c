@@ -30,6 +30,12 @@ static bool is_contested(uint64_t start, uint64_t end) {
   return next_twin_run(start, &lent) && lent.start < end;
 }
 
+// Somebody may have lowered a limit of the original just now. The process would die of that, so only its user may take
+// the risk.
+static bool may_exceed_limit(uint64_t number, const uint64_t arguments[6]) {
+  return number == SYS_mmap || (number == SYS_mprotect && (arguments[MEMORY_PROTECTION] & PROT_WRITE));
+}
+
 // Makes the arguments independent of the node. Returns false if the home must decide.
 static bool settle(uint64_t number, uint64_t arguments[6]) {
   uint64_t size = arguments[MEMORY_SIZE], flags = arguments[MEMORY_FLAGS], advice = arguments[MEMORY_ADVICE];
@@ -57,6 +63,7 @@ bool answer_memory_call(Thread *thread, Registers *call) {
   uint64_t number = call->orig_rax, arguments[6] = CALL_ARGUMENTS(call), size = arguments[MEMORY_SIZE];
   arguments[MEMORY_SIZE] = PAGE_UP(size);
   arguments[MEMORY_DESCRIPTOR] = -1;
+  if (!guest.setup.is_asked && may_exceed_limit(number, arguments)) return false;
   if (guest.memory_allowance <= 0 || size > MAX_BYTES || !settle(number, arguments)) return false;
   uint64_t start = arguments[MEMORY_START], end = start + PAGE_UP(size);
   if (start < LOWEST_ADDRESS || start >= end || end > ceiling() || overlaps(start, end - start, REGION_DATA) ||

@@ -10,10 +10,12 @@
 typedef struct {
   _Atomic uint64_t count; // MAX_ANSWERS or more while nothing is recorded
   uint64_t are_replayed;
+  _Atomic uint64_t clock_calls; // threads may miss each other's counts
   int64_t values[MAX_ANSWERS];
 } Answers;
 _Static_assert(sizeof(Answers) == DEADLINES - ANSWERS, "the answers fill their mapping");
 _Static_assert(offsetof(Answers, are_replayed) == ANSWERS_ARE_REPLAYED, "clock.S finds the flag");
+_Static_assert(offsetof(Answers, clock_calls) == ANSWERS_CLOCK_CALLS, "clock.S finds its counter");
 _Static_assert(offsetof(Answers, values) == ANSWERS_VALUES, "clock.S finds the values");
 
 static Answers *const answers = (Answers *)ANSWERS;
@@ -30,6 +32,9 @@ int64_t recorded(int64_t answer) {
 }
 
 void record_answers(bool is_wanted) { answers->count = is_wanted ? 0 : MAX_ANSWERS; }
+
+// Returns how many system calls clock.S has made.
+uint64_t count_clock_calls(void) { return answers->clock_calls; }
 
 bool are_answers_complete(void) { return answers->count < MAX_ANSWERS; }
 

@@ -8,6 +8,7 @@
 #include "files.h"
 #include "guards.h"
 #include "layout.h"
+#include "mapped-data.h"
 #include "record.h"
 #include "state.h"
 
@@ -83,6 +84,7 @@ void send_checkpoint(void) {
   track_changes();
   start_recording();
   renew_guards();
+  close_data_files();
 }
 
 static void restore_thread(const Message *message) {

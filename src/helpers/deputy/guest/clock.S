@@ -66,6 +66,7 @@ clock_called:
 
   // Does what recorded() in answers.c does.
   lea clock_code + ANSWERS_DISTANCE(%rip), %r11
+  incq ANSWERS_CLOCK_CALLS(%r11)
   mov (%r11), %rcx
   cmp $MAX_ANSWERS, %rcx
   jae .Lstore

@@ -17,5 +17,6 @@
 // The recorded answers follow that page. These are the places of the fields of `Answers` in answers.c.
 #define ANSWERS_DISTANCE (CLOCK_OFFSETS_DISTANCE + 4096)
 #define ANSWERS_ARE_REPLAYED 8
-#define ANSWERS_VALUES 16
-#define MAX_ANSWERS 131070
+#define ANSWERS_CLOCK_CALLS 16
+#define ANSWERS_VALUES 24
+#define MAX_ANSWERS 131069

@@ -101,6 +101,7 @@ void map_regions(const Region *layout, size_t count) {
   for (const Region *region = layout; region < layout + count; region++) {
     if (!is_owned(region)) continue;
     map(region, watched_protection(region->protection));
+    if (region->is_huge) INJECT(threads, madvise, region->start, size_of(region), MADV_HUGEPAGE); // may be unsupported
     if (region->is_locked) MUST_INJECT(threads, mlock2, region->start, region->end - region->start, MLOCK_ONFAULT);
   }
 }

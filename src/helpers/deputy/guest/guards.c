@@ -126,10 +126,7 @@ bool lift_guard(const Thread *thread, uint64_t address) {
 
 // Follows a checkpoint.
 void renew_guards(void) {
-  const Thread *stopped = NULL;
-  EACH_THREAD(thread) {
-    if (thread->state < COMPUTING) stopped = thread;
-  }
+  const Thread *stopped = any_stopped_thread();
   for (size_t index = 0; index < guard_count; index++) {
     if (!guards[index].is_lifted) continue;
     if (stopped == NULL) return note_unrepeatable();

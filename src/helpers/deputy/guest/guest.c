@@ -4,7 +4,6 @@
 #include "../cpu/watch.h"
 #include "../events.h"
 #include "../link.h"
-#include "../linux.h"
 #include "../registers.h"
 #include "../twins.h"
 #include "anonymous.h"
@@ -21,6 +20,7 @@
 #include "siblings.h"
 #include "state.h"
 #include "threads.h"
+#include "usage.h"
 #include "vdso.h"
 
 #include <arpa/inet.h>
@@ -47,7 +47,7 @@ static void send_progress(void) {
   if (is_link_local) return; // a replay only repeats what has been counted
   report_files();
   guest.progress.clock_ns = home_monotonic();
-  guest.progress.cpu_ns = clock_ns(PROCESS_CPU_CLOCK(process_id));
+  measure_progress();
   guest.progress.memory =
       1024 * (proc_field(process_id, "status", "\nRssAnon:") + proc_field(process_id, "status", "\nVmSwap:"));
   link_send((Header){.type = MSG_PROGRESS, .size = sizeof guest.progress}, &guest.progress);
@@ -103,7 +103,7 @@ static void handle_message(const Message *message) {
     if (!may_take_files) fail("this node takes no files");
     return handle_file_message(message);
   case MSG_SIGNAL:
-    return signal_thread(thread_of(message));
+    return signal_thread(thread_of(message), header->value != 0);
   case MSG_RECALL:
     return recall_threads();
   default:

@@ -6,6 +6,7 @@
 #include "filter.h"
 #include "guards.h"
 #include "layout.h"
+#include "mapped-data.h"
 #include "record.h"
 #include "sources.h"
 #include "state.h"
@@ -33,6 +34,7 @@ static Range part_around(uint64_t address) {
 static void make_absent(const Thread *thread, const Region *region) {
   uint64_t flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED | MAP_NORESERVE;
   MUST_INJECT(thread, mmap, region->start, size_of(region), PROT_NONE, flags, -1);
+  forget_loaded_data(region->start, region->end);
 }
 
 static void make_room(const Thread *thread) {
@@ -51,6 +53,8 @@ static void install(const Thread *thread, uint64_t start, const uint8_t *bytes, 
   close_code(thread, start, PAGE_DOWN(size));
   write_memory(start, bytes, PAGE_DOWN(size));
   MUST_INJECT(thread, mprotect, start, PAGE_DOWN(size), watched_protection(region->protection));
+  if (region->is_data_file && region->protection == PROT_READ)
+    note_loaded_data((Range){start, start + PAGE_DOWN(size)});
   Message loaded = {{.address = start, .value = region->protection, .size = size}, bytes};
   if (protection != PROTECTION_NONE) guard_loaded_code(thread, &loaded);
 }
@@ -58,6 +62,7 @@ static void install(const Thread *thread, uint64_t start, const uint8_t *bytes, 
 // Loads the part at which the thread has faulted. Returns true if it must wait for the home.
 bool begin_load(const Thread *thread) {
   static uint8_t bytes[LOAD_BYTES + LOOKAHEAD_BYTES];
+  if (region_at(thread->fault_address)->is_data_file && reopen_data(thread)) return false;
   Range part = part_around(thread->fault_address);
   size_t size = part.end - part.start;
   bool is_here = read_source(part.start, bytes, size);
@@ -78,8 +83,18 @@ bool receive_load(const Thread *thread, const Message *message) {
   return true;
 }
 
+static bool shrinks_inherited_heap(const Registers *call) {
+  uint64_t end = PAGE_UP(call_argument(call, 0)); // brk(address)
+  if (call->orig_rax != SYS_brk || end == 0) return false;
+  EACH_REGION_IN(region, end, USER_TOP) {
+    if (region->is_heap && region->is_inherited) return true;
+  }
+  return false;
+}
+
 // Precedes a trip. A replay gets files and inherited memory from the original, so it cannot begin before their removal.
 void check_mapping_call(const Registers *call) {
+  if (shrinks_inherited_heap(call)) note_unrepeatable();
   if (!is_memory_call(call) || changes_only_anonymous_memory(call)) return;
   if (call->orig_rax == SYS_mmap && !(call_argument(call, MEMORY_FLAGS) & MAP_FIXED)) return;
   uint64_t start = call_argument(call, MEMORY_START);
@@ -95,6 +110,7 @@ void receive_region(const Thread *thread, const Message *message) {
   remove_regions(start, end);
   forget_guards(start, end);
   forget_sources(start, end);
+  forget_loaded_data(start, end);
   guest.is_layout_stale = true;
   if (message->header.size == 0) return;
   payload(message, &region, sizeof region);

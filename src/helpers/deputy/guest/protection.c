@@ -1,4 +1,4 @@
-// Ends the protection of a stay, and decides what a protected process may do with delegated files.
+// Suspends or ends the protection of a stay, and decides what a protected process may do with delegated files.
 #include "protection.h"
 #include "../link.h"
 #include "../linux.h"
@@ -12,8 +12,17 @@
 void end_protection(void) {
   if (protection == PROTECTION_NONE) return;
   protection = PROTECTION_NONE;
+  guest.exposed_until = 0;
   close_if_open(&userfault);
   link_send((Header){.type = MSG_UNPROTECTED}, NULL);
+  stop_recording();
+}
+
+// The home keeps its checkpoint, so the next one still needs only the changed pages.
+void suspend_protection(int64_t until) {
+  guest.is_urgent = false;
+  guest.exposed_until = until;
+  link_send((Header){.type = MSG_EXPOSED}, NULL);
   stop_recording();
 }
 

@@ -46,8 +46,10 @@ uint64_t digest_of(const Header *header, const void *data) {
   return digest;
 }
 
+bool is_log_full(void) { return log_bytes > guest.setup.max_log_bytes; }
+
 static bool record_or_withhold(Header *header, const void *data) {
-  if (log_bytes > guest.setup.max_log_bytes || !are_answers_complete()) note_unrepeatable();
+  if (is_log_full() || !are_answers_complete()) note_unrepeatable();
   if (!guest.is_repeatable) {
     buffer_add(&withheld, *header, data);
     guest.is_home_waiting |= header->type == MSG_TRIP || header->type == MSG_LEND || header->type == MSG_VECTORS;
@@ -71,8 +73,8 @@ void start_recording(void) {
   link_filter = record_or_withhold;
 }
 
-// Adds the withheld messages to the current frame, which must also complete a checkpoint or end the protection or the
-// process.
+// Adds the withheld messages to the current frame, which must also complete a checkpoint, suspend or end the
+// protection, or end the process.
 void stop_recording(void) {
   note_unrepeatable();
   link_filter = NULL;

@@ -13,8 +13,14 @@
 // a busy home, so more is spent on it.
 #define REQUIRED_DIVISOR 4
 #define PREFERRED_DIVISOR 10
-// A burst of them may exceed that by this time, and by two copies of the whole memory.
+// A stay begins with this much time for them.
+#define REQUIRED_CREDIT SECOND
+#define PREFERRED_CREDIT (SECOND / 4)
+// Unused time is saved up to this much, and for two copies of the whole memory.
 #define BURST SECOND
+// An urgent signal waits no longer for a checkpoint. That follows when the handler has had time to end the program.
+#define MAX_SIGNAL_DELAY (SECOND / 2)
+#define HANDLER_GRACE (3 * SECOND)
 // Other checkpoints only shorten a replay. They take this fraction of the time, and are at least this far apart.
 #define RENEWAL_DIVISOR 40
 #define MIN_RENEWAL_INTERVAL (10 * SECOND)
@@ -28,8 +34,8 @@
 
 static bool is_checkpoint_due, is_memory_tight;
 static int64_t checkpoint_at, next_review, held_since;
-// The time of checkpoints that their budget has not paid for yet.
-static int64_t debt_ns;
+// The time that checkpoints may still take.
+static int64_t credit_ns;
 static double measured_ns_per_byte;
 
 // The copy is complete, and equals the home's checkpoint. Building it has taken `arrival_ns`.
@@ -39,6 +45,7 @@ void start_protection(int64_t arrival_ns) {
   if (protection == PROTECTION_NONE) return close_if_open(&userfault);
   measured_ns_per_byte = MAX((double)arrival_ns / link_bytes, NS_PER_BYTE);
   checkpoint_at = clock_ns(CLOCK_MONOTONIC);
+  credit_ns = protection == PROTECTION_REQUIRED ? REQUIRED_CREDIT : PREFERRED_CREDIT;
   read_layout();
   track_changes();
   start_recording();
@@ -48,7 +55,7 @@ static void reduce_cost(void) {
   if (protection == PROTECTION_PREFERRED) return end_protection();
   if (!guest.has_read_file) return evict(EVICT_COST);
   guest.are_files_too_costly = true;
-  debt_ns = 0;
+  credit_ns = REQUIRED_CREDIT;
 }
 
 // Returns false if the stay is not protected, perhaps from now on. No thread may be computing.
@@ -56,25 +63,31 @@ bool try_checkpoint(void) {
   if (protection == PROTECTION_NONE) return false;
   int64_t now = clock_ns(CLOCK_MONOTONIC), began_cpu = clock_ns(CLOCK_THREAD_CPUTIME_ID);
   int divisor = protection == PROTECTION_REQUIRED ? REQUIRED_DIVISOR : PREFERRED_DIVISOR;
-  bool is_forced = (guest.is_home_waiting || is_memory_tight) && !guest.is_recalled;
+  bool is_forced = (guest.is_home_waiting || is_memory_tight || guest.exposed_until != 0) && !guest.is_recalled;
   MemorySize size = measure_memory();
-  debt_ns = MAX(debt_ns - (now - checkpoint_at) / divisor, 0);
+  int64_t cost_ns = NS_PER_BYTE * size.changed;
+  credit_ns = MIN(credit_ns + (now - checkpoint_at) / divisor, BURST + 2 * NS_PER_BYTE * (int64_t)size.present);
   checkpoint_at = now;
+  if (guest.is_urgent && cost_ns > MAX_SIGNAL_DELAY && !guest.is_recalled) {
+    suspend_protection(now + HANDLER_GRACE);
+    return true;
+  }
   if (size.changed > guest.home_spare_bytes) {
     // The home then replays its log, which needs no second copy of these pages.
-    if (protection == PROTECTION_REQUIRED) fail(NO_MEMORY_FOR_CHECKPOINT);
+    if (protection == PROTECTION_REQUIRED && guest.exposed_until == 0) fail(NO_MEMORY_FOR_CHECKPOINT);
     end_protection();
-  } else if (is_forced && debt_ns > BURST + 2 * NS_PER_BYTE * (int64_t)size.present) {
+  } else if (is_forced && cost_ns > credit_ns) {
     reduce_cost();
   }
   if (protection == PROTECTION_NONE) return false;
   guest.is_holding = guest.is_home_waiting && count_threads(HELD) > 0;
   send_checkpoint();
+  guest.exposed_until = 0;
   if (guest.is_recalled) note_unrepeatable();
   int64_t cpu_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID) - began_cpu;
-  if (is_forced) debt_ns += MAX(cpu_ns, NS_PER_BYTE * (int64_t)size.changed);
+  if (is_forced) credit_ns -= MAX(cpu_ns, cost_ns);
   held_since = clock_ns(CLOCK_MONOTONIC);
-  guest.has_read_file = is_memory_tight = false;
+  guest.has_read_file = guest.is_urgent = is_memory_tight = false;
   return true;
 }
 
@@ -82,7 +95,7 @@ bool try_checkpoint(void) {
 void end_hold(void) {
   if (!guest.is_holding || is_link_local) return;
   guest.is_holding = false;
-  debt_ns += MIN(clock_ns(CLOCK_MONOTONIC) - held_since, MAX_HOLD);
+  credit_ns -= MIN(clock_ns(CLOCK_MONOTONIC) - held_since, MAX_HOLD);
   note_unrepeatable();
   start_held_threads();
 }
@@ -102,7 +115,8 @@ static void review(int64_t now) {
 int64_t tend_protection(int64_t now) {
   if (is_link_local) return INT64_MAX;
   if (guest.is_holding && now >= held_since + MAX_HOLD) end_hold();
-  if (protection != PROTECTION_NONE && !guest.is_recalled && now >= next_review) review(now);
+  if (guest.exposed_until != 0) is_checkpoint_due |= now >= guest.exposed_until || is_log_full();
+  else if (protection != PROTECTION_NONE && !guest.is_recalled && now >= next_review) review(now);
   is_checkpoint_due |= guest.is_home_waiting;
   if (is_checkpoint_due) {
     note_unrepeatable();

@@ -9,6 +9,14 @@ size_t count_threads(GuestState state) {
   return count;
 }
 
+// Returns a thread in which the tracer can make a call, or NULL.
+const Thread *any_stopped_thread(void) {
+  EACH_THREAD(thread) {
+    if (thread->state < COMPUTING) return thread;
+  }
+  return NULL;
+}
+
 bool are_all_held(void) {
   EACH_THREAD(thread) {
     if (thread->state != HELD) return false;

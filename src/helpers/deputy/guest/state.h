@@ -21,11 +21,13 @@ typedef struct {
   Range freed;              // the latest unmapped range among those that Linux chooses
 
   // The protection, since the latest checkpoint.
-  Thread *runner;       // the thread that has run since then, or since the latest trip
-  uint64_t input_count; // logged messages from home
-  bool is_repeatable;   // a replay would do the same as the copy has done
-  bool is_home_waiting; // a trip, or a page for one, is withheld until the next checkpoint
-  bool is_holding;      // the other threads wait for the end of a trip
+  Thread *runner;        // the thread that has run since then, or since the latest trip
+  uint64_t input_count;  // logged messages from home
+  bool is_repeatable;    // a replay would do the same as the copy has done
+  bool is_home_waiting;  // a trip, or a page for one, is withheld until the next checkpoint
+  bool is_holding;       // the other threads wait for the end of a trip
+  bool is_urgent;        // a signal is waiting that is worth more than the protection
+  int64_t exposed_until; // for that signal, the messages go home without a checkpoint; otherwise 0
   bool has_read_file;
   uint64_t home_spare_bytes;
 
@@ -39,6 +41,7 @@ typedef struct {
 extern Guest guest;
 
 size_t count_threads(GuestState state);
+const Thread *any_stopped_thread(void);
 bool are_all_held(void);
 bool is_asleep(const Thread *thread);
 bool is_any_thread_waking(void);

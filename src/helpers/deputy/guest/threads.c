@@ -57,8 +57,9 @@ void evict(EvictReason reason) {
 }
 
 // A thread that is on a trip receives the signal on that one.
-void signal_thread(Thread *thread) {
+void signal_thread(Thread *thread, bool asks_to_end) {
   if (thread->state == TRAVELLING) return;
+  if (guest.exposed_until == 0) guest.is_urgent |= asks_to_end || protection == PROTECTION_PREFERRED;
   thread->is_signalled = true;
   interrupt(thread);
 }

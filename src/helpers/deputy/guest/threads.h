@@ -3,7 +3,7 @@
 
 void recall_threads(void);
 void evict(EvictReason reason);
-void signal_thread(Thread *thread);
+void signal_thread(Thread *thread, bool asks_to_end);
 int64_t thread_cpu_ns(const Thread *thread);
 void start_held_threads(void);
 bool pause_threads(void);

@@ -25,6 +25,8 @@
 
 // One process's checkpoint may take this fraction of the spare memory, beyond what the original frees.
 #define SURPLUS_DIVISOR 4
+// Unless its user has asked for the move, that is also limited to this much, or half of the process's own memory.
+#define HARMLESS_SURPLUS (64 * MEGABYTE)
 // A replay runs on the same CPU model, but perhaps at a lower clock rate, and beside other work.
 #define MAX_REPLAY_SLOWDOWN 10
 
@@ -55,9 +57,19 @@ static void send_empty_copy(void) {
   send_pages(vdso->start, vdso->end, NULL);
 }
 
+static bool is_surplus_harmless(void) {
+  uint64_t surplus = checkpoint_surplus();
+  return surplus <= HARMLESS_SURPLUS || surplus <= own_bytes() / 2;
+}
+
 static void choose_protection(Protection wanted) {
+  if (wanted != PROTECTION_NONE && !stay.request.is_asked && !is_surplus_harmless()) {
+    stay.needs_consent = wanted == PROTECTION_REQUIRED;
+    if (stay.needs_consent) fail("its protection would take much more memory at home than it does now");
+    wanted = PROTECTION_NONE;
+  }
   bool has_memory = wanted != PROTECTION_NONE && stay.spare_bytes > MIN_SPARE_BYTES &&
-                    checkpoint_surplus() <= stay.spare_bytes / SURPLUS_DIVISOR;
+                    peak_surplus() <= stay.spare_bytes / SURPLUS_DIVISOR;
   protection = has_memory ? wanted : PROTECTION_NONE;
   stay.needs_consent = !has_memory && wanted == PROTECTION_REQUIRED;
   if (stay.needs_consent) fail(NO_MEMORY_FOR_CHECKPOINT);
@@ -128,6 +140,7 @@ void depart(uint64_t start_ticks, long sealed_user) {
   if (protection != PROTECTION_NONE) copy_oom_adjustment();
   start_log();
   setup.protection = protection;
+  setup.is_asked = stay.request.is_asked;
   setup.max_log_bytes = stay.max_log_bytes;
   send_empty_copy();
   save_threads();

@@ -3,7 +3,9 @@
 #include "../buffers.h"
 #include "../calls.h"
 #include "../link.h"
+#include "data-files.h"
 #include "delegate.h"
+#include "descriptors.h"
 #include "inspect.h"
 #include "mappings.h"
 #include "pages.h"
@@ -74,7 +76,8 @@ bool can_change_mapping_away(const Registers *call) {
   }
 }
 
-static void forget_range(const Thread *thread, uint64_t start, uint64_t end) {
+// Follows a call that has removed a range from the original.
+void forget_range(const Thread *thread, uint64_t start, uint64_t end) {
   discard_shelved(thread, start, end);
   remove_regions(start, end);
   link_send((Header){.type = MSG_REGION, .thread = thread - threads, .address = start, .value = end - start}, NULL);
@@ -101,8 +104,10 @@ static void follow_mmap(const Thread *thread, const Registers *call, uint64_t in
       .kind = kind_of(flags, protection),
       .protection = protection,
       .is_shared = flags & MAP_SHARED,
+      .is_data_file = inode != 0 && !is_installed(descriptor_name(call_argument(call, MEMORY_DESCRIPTOR))),
       .inode = inode,
   };
+  if (region.is_data_file) judge_data_file(&region);
   bool is_new_private_file = !region.is_shared && inode != 0 && !is_mapped_privately(inode);
   forget_range(thread, region.start, region.end);
   if (region.kind == REGION_DATA && !can_give_to_copy(thread, &region)) {

@@ -18,6 +18,9 @@
 // A thread that does nothing but read the clock is outside the vDSO at about every tenth stop.
 #define MAX_VDSO_ROUNDS 200
 #define VDSO_ROUND_US 100
+// The main thread gets a CPU within this time.
+#define MAX_HEAD_START SECOND
+#define HEAD_START_POLL_US 100
 
 static bool is_detached;
 // The program is about to be traced by one of its own, as LeakSanitizer and crash reporters do. Only one tracer can.
@@ -247,6 +250,16 @@ static void restore_rseq(Thread *thread) {
     MUST_INJECT(thread, rseq, was->rseq_abi_pointer, was->rseq_abi_size, 0, was->signature);
 }
 
+// A signal that has arrived during a ptrace stop goes to whichever thread runs first. Linux would have chosen the main
+// thread, and Python relies on that. So the others wait until it has taken its signals.
+static void release_main_thread(bool is_followed) {
+  threads->state = RUNNING;
+  resume(threads, is_followed ? PTRACE_SYSCALL : PTRACE_DETACH, 0);
+  int64_t deadline = clock_ns(CLOCK_MONOTONIC) + MAX_HEAD_START;
+  while (is_main_thread_signalled() && clock_ns(CLOCK_MONOTONIC) < deadline)
+    if (!is_followed || !handle_event(WNOHANG, false)) usleep(HEAD_START_POLL_US);
+}
+
 // Lets the frozen threads run at home, with the registers of their contexts.
 void release(void) {
   static bool is_stopped[MAX_THREADS];
@@ -263,10 +276,12 @@ void release(void) {
   EACH_THREAD(thread) {
     if (thread->state == IDLE) trace(thread, PTRACE_SETOPTIONS, 0, TRACE_OPTIONS);
   }
+  bool is_followed = must_stay_attached();
+  if (thread_count > 1 && threads->is_saved && !is_stopped[0]) release_main_thread(is_followed);
   EACH_THREAD(thread) {
-    if (thread->state == IDLE && must_stay_attached())
+    if (thread->state == IDLE && is_followed)
       resume(thread, is_stopped[thread - threads] ? PTRACE_LISTEN : PTRACE_SYSCALL, 0);
     thread->state = RUNNING;
-    thread->is_saved = thread->is_signalled = false;
+    thread->is_saved = thread->is_signalled = thread->has_joined_stop = false;
   }
 }

@@ -11,6 +11,7 @@
 #include "depart.h"
 #include "exit.h"
 #include "freeze.h"
+#include "huge-pages.h"
 #include "inherited.h"
 #include "loads.h"
 #include "log.h"
@@ -23,6 +24,7 @@
 #include "shared-files.h"
 #include "signals.h"
 #include "spare-memory.h"
+#include "status.h"
 #include "stay.h"
 #include "trip.h"
 #include "vacate.h"
@@ -31,45 +33,28 @@
 #define PARK_DELAY (10 * MILLISECOND)
 // The last report of a lost node may have been this late.
 #define REPORT_DELAY (50 * MILLISECOND)
-#define MAX_JSON_INTEGER ((1UL << 53) - 1)
+#define NOT_PROTECTED "the other node does not protect it"
 
 Stay stay = {.reason_code = ""};
 static long sealed_user;
 
-static const char *json(bool value) { return value ? "true" : "false"; }
-
-static void report(const char *phase) {
-  stay.progress.cpu_ns = MAX(stay.progress.cpu_ns, stay.cpu_ns);
-  write_status(
-      "{\"attempt\":%d,\"phase\":\"%s\",\"hasLeft\":%s,\"reason\":\"%s\",\"isNodeLost\":%s,"
-      "\"isFollowed\":%s,\"canDetach\":true,\"isProtected\":%s,\"needsConsent\":%s,\"cpuMs\":%lld,"
-      "\"overheadMs\":%lld,\"trips\":%lu,\"checkpoints\":%lu,\"memory\":%lu,\"delegatedBytes\":%lu,"
-      "\"homeCpuMs\":%lld,\"departureCpuMs\":%lld,\"reasonCode\":\"%s\"}\n",
-      stay.request.attempt, phase, json(stay.has_left), stay.reason, json(stay.is_node_lost),
-      json(must_stay_attached()), json(stay.is_protected), json(stay.needs_consent), stay.progress.cpu_ns / MILLISECOND,
-      (stay.progress.overhead_ns + stay.fetch_ns) / MILLISECOND, stay.progress.trips, stay.checkpoint_count,
-      stay.progress.memory, MIN(stay.progress.delegated_bytes, MAX_JSON_INTEGER),
-      (home_cpu_ns() - stay.requested_cpu_ns) / MILLISECOND, stay.departure_cpu_ns / MILLISECOND, stay.reason_code);
-}
-
 static bool take_request(Request *request) {
   FILE *file = fopen("request", "re");
   if (file == NULL) return false;
-  int count = fscanf(file, "%d %15s %d %128s %ld %u", &request->attempt, request->address, &request->port, request->key,
-                     &request->away_ms, &request->protection);
+  unsigned wanted = 0;
+  int count = fscanf(file, "%d %15s %d %128s %ld %u %u", &request->attempt, request->address, &request->port,
+                     request->key, &request->away_ms, &wanted, &request->is_asked);
   read_common_directories(file);
   fclose(file);
   unlink("request");
-  return count == 6 && request->protection <= PROTECTION_REQUIRED;
+  request->protection = wanted;
+  return count == 7 && wanted <= PROTECTION_REQUIRED;
 }
 
-// The agent must be able to read these figures, whatever the other node sends.
 static void receive_progress(const Message *message) {
   Progress sent;
   payload(message, &sent, sizeof sent);
-  if (MIN(sent.cpu_ns, sent.overhead_ns) < 0 || sent.overhead_ns > INT64_MAX / 2 ||
-      MAX(sent.memory, sent.trips) > MAX_JSON_INTEGER)
-    fail("the other node reports impossible figures");
+  if (!can_report(&sent)) fail("the other node reports impossible figures");
   if (sent.delegated_bytes > stay.progress.delegated_bytes) check_delegated_files();
   stay.progress = sent;
   stay.cpu_ns = MAX(stay.cpu_ns, sent.cpu_ns);
@@ -91,7 +76,7 @@ static void accept_eviction(uint64_t why) {
 
 static void end_protection(void) {
   end_log();
-  stay.is_protected = link_minds_silence = false;
+  stay.is_protected = stay.is_exposed = link_minds_silence = false;
   link_set_timeout(UNPROTECTED_TIMEOUT);
 }
 
@@ -147,11 +132,25 @@ static void handle_message(const Message *message) {
     accept_failure(message);
     break;
   case MSG_UNPROTECTED:
-    if (protection == PROTECTION_REQUIRED) link_abandon("the other node does not protect it");
+    if (protection == PROTECTION_REQUIRED && !stay.is_exposed) link_abandon(NOT_PROTECTED);
     else end_protection();
+    break;
+  case MSG_EXPOSED:
+    if (protection == PROTECTION_REQUIRED && !stay.is_asked_to_end) link_abandon(NOT_PROTECTED);
+    else stay.is_exposed = true;
     break;
   default:
     handle_page_message(message);
+  }
+}
+
+// The shell learns of a stop once every thread has noticed it. That need not wait for the return.
+static void join_group_stop(void) {
+  recall("it was stopped");
+  EACH_THREAD(thread) {
+    if (thread->state != IDLE || thread->has_joined_stop) continue;
+    thread->has_joined_stop = true;
+    INJECT(thread, getpid, 0);
   }
 }
 
@@ -160,12 +159,11 @@ static int64_t tend_threads(int64_t now) {
   int64_t due = INT64_MAX;
   EACH_THREAD(thread) {
     bool is_idle = thread->state == IDLE && !thread->is_signalled && !stay.is_recalling;
-    if (stay.is_protected && thread->state == IDLE && !is_idle) end_if_signalled_fatally(thread);
+    if (stay.is_protected && thread->state == IDLE && !is_idle) take_default_action(thread);
     if (is_idle && now >= thread->since + PARK_DELAY) park(thread);
     else if (is_idle) due = MIN(due, thread->since + PARK_DELAY);
     if (stay.is_recalling && thread->state == CALLING) trace(thread, PTRACE_INTERRUPT, 0, 0);
   }
-  if (saw_group_stop) recall("it was stopped");
   return due;
 }
 
@@ -175,7 +173,7 @@ static void handle_stops(bool asks_kernel) {
 }
 
 static void recover(void) {
-  if (protection == PROTECTION_NONE) fail("%s", link_error);
+  if (protection == PROTECTION_NONE || stay.is_exposed) fail("%s", link_error);
   stay.is_recalling = stay.is_node_lost = true;
   strcpy(stay.reason, link_error);
   report("away");
@@ -199,11 +197,13 @@ static void serve(void) {
       link_read(); // notices silence
       notice_neighbours();
       check_shared_files();
+      if (have_limits_changed()) recall(CHANGED_LIMIT);
       measure_spare_memory();
       send_clocks();
       tick = now + TICK;
     }
     int64_t due = tend_threads(now);
+    if (saw_group_stop) join_group_stop();
     handle_stops(false);
     link_flush();
     events = wait_for_events(userfault, link_has_input() ? 0 : MIN(tick, due) - now);
@@ -245,7 +245,10 @@ static void stay_away(void) {
 // Runs one stay, from the request until the program runs at home again.
 static void run_stay(Request request, uint64_t start_ticks) {
   away_ns = MAX(away_ns, request.away_ms * MILLISECOND);
-  stay = (Stay){.request = request, .reason_code = "", .requested_cpu_ns = home_cpu_ns()};
+  stay = (Stay){.request = request,
+                .requested_at = clock_ns(CLOCK_MONOTONIC),
+                .reason_code = "",
+                .requested_cpu_ns = home_cpu_ns()};
   if (setjmp(on_failure) == 0) {
     depart(start_ticks, sealed_user);
     stay.has_left = true;
@@ -256,6 +259,7 @@ static void run_stay(Request request, uint64_t start_ticks) {
   if (setjmp(on_failure) != 0) give_up();
   if (stay.has_left) stay_away();
   else cancel_departure();
+  if (stay.has_left || protection != PROTECTION_NONE) restore_huge_pages();
   end_log();
   end_delegations();
   release_unmapped_files();

@@ -4,6 +4,7 @@
 #include "../digest.h"
 #include "../memory.h"
 #include "replies.h"
+#include "signals.h"
 
 #include <sys/file.h>
 
@@ -41,6 +42,7 @@ void send_inherited(const Region *region) {
   for (size_t index = 0; index < count; index++) {
     Range block = block_at(region, index);
     if (index >= compared || !is_there[index]) send_pages(block.start, block.end, NULL);
+    cancel_if_signalled();
   }
 }
 
@@ -48,7 +50,7 @@ void send_inherited(const Region *region) {
 // lost. So they take turns, by a lock on the directory that holds those of all deputies.
 void take_turn_to_replay(void) {
   bool shares_memory = false;
-  EACH_REGION(region) shares_memory |= region->is_inherited || (region->is_shared && region->kind == REGION_FILE);
+  EACH_REGION(region) shares_memory |= region->is_inherited || region->is_watched;
   if (!shares_memory) return;
   turn = check(open("..", O_RDONLY | O_DIRECTORY | O_CLOEXEC), "the deputies' directory");
   check(flock(turn, LOCK_EX), "flock");

@@ -3,6 +3,7 @@
 #include "../calls.h"
 #include "../registers.h"
 #include "cpu-time.h"
+#include "data-files.h"
 #include "descriptors.h"
 #include "transfer.h"
 
@@ -19,14 +20,6 @@
 // Less inherited memory is not worth keeping apart.
 #define MIN_INHERITED_BYTES (16 * MEGABYTE)
 #define STRICT_OVERCOMMIT 2
-
-// Returns a field of proc_pid_stat(5), from the fourth on.
-uint64_t stat_field(int number) {
-  char *at = strrchr(read_proc(process_id, "stat"), ')');
-  for (int field = 2; field < number && at != NULL; field++) at = strchr(at + 1, ' ');
-  if (at == NULL) fail("/proc/%d/stat has too few fields", process_id);
-  return strtoull(at, NULL, 10);
-}
 
 // Returns a CPU of this node on which the thread may run.
 uint32_t first_cpu(const Thread *thread) { return proc_field(thread->tid, "status", "\nCpus_allowed_list:"); }
@@ -157,10 +150,10 @@ static bool is_special(const char *name, const char *flags) {
          strstr(flags, " dp");
 }
 
-// The heap and the stack have names, and change their size too often for the shelf.
+// The stack grows without a call, which the shelf could not follow.
 static bool is_inherited(const Region *region, const char *name, uint64_t shared_bytes) {
-  return region->kind == REGION_ANONYMOUS && *name == '\0' && !region->is_locked && !region->is_stack &&
-         shared_bytes >= MAX(MIN_INHERITED_BYTES, size_of(region) / 4 * 3) && !has_memory_limit();
+  return region->kind == REGION_ANONYMOUS && (*name == '\0' || region->is_heap) && !region->is_locked &&
+         !region->is_stack && shared_bytes >= MAX(MIN_INHERITED_BYTES, size_of(region) / 4 * 3) && !has_memory_limit();
 }
 
 static RegionKind kind_of(const char *permissions, uint64_t inode, const char *name, const char *flags) {
@@ -182,6 +175,9 @@ static void add_region(const char *heading, const char *flags, uint64_t shared_b
   region.kind = kind_of(permissions, region.inode, heading + name, flags);
   region.is_shared = permissions[3] == 's';
   region.is_special = is_special(heading + name, flags);
+  region.is_heap = strcmp(heading + name, "[heap]") == 0;
+  region.is_huge = strstr(flags, " hg") != NULL;
+  region.is_data_file = region.inode != 0 && !is_installed(heading + name);
   region.is_inherited = is_inherited(&region, heading + name, shared_bytes);
   if (region.is_inherited) region.kind = REGION_DATA;
   if (is_owned(&region) && strstr(flags, " sl")) fail("it has sealed memory");
@@ -208,6 +204,9 @@ void read_regions(void) {
     add_region(heading, line, shared_bytes);
     shared_bytes = 0;
     heading = NULL;
+  }
+  EACH_REGION(region) {
+    if (region->is_data_file) judge_data_file(region);
   }
   if (gadget == 0) fail("it has no vDSO");
   vdso_start = gadget;

@@ -1,7 +1,6 @@
 #pragma once
 #include "../tracee.h"
 
-uint64_t stat_field(int number);
 uint32_t first_cpu(const Thread *thread);
 bool is_mapped_privately(uint64_t inode);
 bool can_change_mapped_file(int descriptor);

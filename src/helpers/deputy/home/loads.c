@@ -34,7 +34,7 @@ static bool describe_source(const Region *region, Delegation *source) {
 static bool name_source(const Header *request) {
   Region *region = region_at(request->address);
   Delegation source;
-  if (is_link_local || region == NULL || region->kind != REGION_FILE || region->is_shared) return false;
+  if (is_link_local || region == NULL || region->kind != REGION_FILE || region->is_watched) return false;
   if (region->accesses++ > 0 || size_of(region) < MIN_NAMED_BYTES || !describe_source(region, &source)) return false;
   Header header = {.type = MSG_SOURCE, .thread = request->thread, .address = region->start, .value = size_of(region)};
   header.size = sizeof source;

@@ -56,6 +56,7 @@ static void complete_checkpoint(const Message *message) {
   next = (State){0};
   image_commit();
   stay.checkpoint_count++;
+  stay.is_exposed = false;
 }
 
 // Other processes may have taken the memory since the guest was told how much there is.
@@ -68,7 +69,7 @@ static void add_pages(const Message *message) {
   if (unchecked_bytes <= MIN_SPARE_BYTES) return;
   unchecked_bytes = 0;
   measure_spare_memory();
-  if (stay.spare_bytes == MIN_SPARE_BYTES) link_abandon(NO_MEMORY_FOR_CHECKPOINT);
+  if (stay.spare_bytes == MIN_SPARE_BYTES && !stay.is_exposed) link_abandon(NO_MEMORY_FOR_CHECKPOINT);
 }
 
 // Sees each message of a protected stay. Returns true if nothing else is to be done with it.

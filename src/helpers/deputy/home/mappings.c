@@ -1,7 +1,9 @@
 // Keeps the memory maps of the original and the copy equal while the program changes its anonymous memory.
 #include "mappings.h"
+#include "../calls.h"
 #include "../link.h"
 #include "../memory.h"
+#include "file-mappings.h"
 #include "inspect.h"
 #include "pages.h"
 #include "park.h"
@@ -14,16 +16,33 @@
 // This many changes of file mappings are made between two counts of all mappings.
 #define CHANGES_PER_COUNT 64
 
-static uint64_t program_break, address_space_limit;
+typedef struct {
+  uint64_t address_space, data, stack;
+} Limits;
+
+static Limits limits; // at the departure
+static uint64_t program_break;
 static bool has_locked_memory, locks_new_memory;
 static int64_t next_allowance, change_count;
+
+static Limits read_limits(void) {
+  const char *text = read_proc(process_id, "limits");
+  return (Limits){limit_in(text, "Max address space"), limit_in(text, "Max data size"),
+                  limit_in(text, "Max stack size")};
+}
+
+// Another process can change them with prlimit(2).
+bool have_limits_changed(void) {
+  Limits now = read_limits();
+  return memcmp(&now, &limits, sizeof now) != 0;
+}
 
 // `locked_kb`: the locked memory before the tracer has mapped a scratch page, which MCL_FUTURE locks too.
 void prepare_mappings(long locked_kb) {
   program_break = INJECT(threads, brk, 0);
   locks_new_memory = proc_field(process_id, "status", "\nVmLck:") > locked_kb;
   has_locked_memory = locks_new_memory || locked_kb > 0;
-  address_space_limit = soft_limit("Max address space");
+  limits = read_limits();
   stay.is_memory_restricted = has_locked_memory || has_memory_limit();
   next_allowance = change_count = 0;
 }
@@ -79,9 +98,9 @@ bool would_fill_locked_pages(const Registers *call) {
 
 // The copy's stack grows unnoticed, and the original's must be able to follow.
 bool has_room_for_stack(void) {
-  if (address_space_limit == RLIM_INFINITY) return true;
+  if (limits.address_space == RLIM_INFINITY) return true;
   uint64_t used = 1024 * proc_field(process_id, "status", "\nVmSize:");
-  return used < address_space_limit && address_space_limit - used >= soft_limit("Max stack size");
+  return used < limits.address_space && limits.address_space - used >= limits.stack;
 }
 
 static bool exceeds_only_by_shelf(const char *limit_name, const char *usage_name, uint64_t growth) {
@@ -129,6 +148,7 @@ void make_memory_call(Thread *thread) {
     uint64_t before = PAGE_UP(program_break), after = PAGE_UP(result);
     program_break = result;
     if (after > before) map_on_copy(thread, before, after - before, PROT_READ | PROT_WRITE);
+    if (after < before && overlaps(after, before - after, REGION_DATA)) forget_range(thread, after, before);
     if (after < before) send_memory_call(thread, SYS_munmap, (uint64_t[6]){after, before - after});
   } else if (result < 0) {
     // These two may have changed the part of the range before a hole.

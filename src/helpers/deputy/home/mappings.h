@@ -3,6 +3,7 @@
 
 void prepare_mappings(long locked_kb);
 void map_on_copy(const Thread *thread, uint64_t start, uint64_t size, uint64_t protection);
+bool have_limits_changed(void);
 bool take_spare_mappings(void);
 void follow_memory_call(const Message *message);
 bool would_fill_locked_pages(const Registers *call);

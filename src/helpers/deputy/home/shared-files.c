@@ -1,5 +1,6 @@
-// Lets the copy load the pages of a read-only shared mapping, while nobody on this node can write to its file. The
-// program can learn of a writer only on a trip, so it suffices to call it home before that trip ends.
+// Lets the copy load the pages of a read-only mapping that is shared or holds data, while nobody on this node can
+// write to its file. The program can learn of a writer only on a trip, so it suffices to call it home before that trip
+// ends.
 #include "shared-files.h"
 #include "../memory.h"
 #include "confine.h"
@@ -102,6 +103,7 @@ bool let_copy_load(const Thread *thread) {
     return false;
   }
   region->kind = REGION_FILE;
+  region->is_watched = true;
   send_region(thread, *region);
   return true;
 }
@@ -142,7 +144,7 @@ bool check_shared_files(void) {
 
 static bool is_loadable(const File *file) {
   EACH_REGION(region) {
-    if (region->kind == REGION_FILE && region->is_shared && region->inode == file->attributes.inode) return true;
+    if (region->is_watched && region->inode == file->attributes.inode) return true;
   }
   return false;
 }

@@ -5,9 +5,14 @@
 #include "../linux.h"
 #include "confine.h"
 #include "state.h"
+#include "stay.h"
 
 #define IGNORED_BY_DEFAULT (SIGNAL_BIT(SIGCHLD) | SIGNAL_BIT(SIGCONT) | SIGNAL_BIT(SIGURG) | SIGNAL_BIT(SIGWINCH))
-#define STOPPING (SIGNAL_BIT(SIGSTOP) | SIGNAL_BIT(SIGTSTP) | SIGNAL_BIT(SIGTTIN) | SIGNAL_BIT(SIGTTOU))
+#define ENDING (SIGNAL_BIT(SIGINT) | SIGNAL_BIT(SIGTERM))
+// Somebody waits for the effect of these. Timers and children send others all the time.
+#define AWAITED                                                                                                        \
+  (ENDING | SIGNAL_BIT(SIGHUP) | SIGNAL_BIT(SIGQUIT) | SIGNAL_BIT(SIGSTOP) | SIGNAL_BIT(SIGTSTP) |                     \
+   SIGNAL_BIT(SIGUSR1) | SIGNAL_BIT(SIGUSR2))
 #define FAULTS                                                                                                         \
   (SIGNAL_BIT(SIGSEGV) | SIGNAL_BIT(SIGBUS) | SIGNAL_BIT(SIGILL) | SIGNAL_BIT(SIGFPE) | SIGNAL_BIT(SIGTRAP) |          \
    SIGNAL_BIT(SIGSYS))
@@ -112,14 +117,33 @@ void requeue_signal(Thread *thread, int signal) {
   unblock_signals(thread);
 }
 
-// Delivers a pending signal that only ends the process. That need not wait for a checkpoint, a lost node or a replay.
-void end_if_signalled_fatally(Thread *thread) {
+bool is_asked_to_end(const Thread *thread) { return (pending_signals(thread) & caught & ENDING) != 0; }
+
+// Returns the process's pending signals that its main thread does not block. That thread need not be stopped.
+static uint64_t pending_for_main(void) {
+  uint64_t pending, blocked;
+  if (sscanf(status_field(threads, "\nShdPnd:"), "%lx SigBlk: %lx", &pending, &blocked) != 2)
+    fail("its pending signals cannot be read");
+  return pending & ~blocked;
+}
+
+bool is_main_thread_signalled(void) { return (pending_for_main() & caught) != 0; }
+
+// Ends a long departure that nobody has asked for, so that a signal need not wait for it.
+void cancel_if_signalled(void) {
+  if (stay.request.is_asked || clock_ns(CLOCK_MONOTONIC) < stay.requested_at + TICK) return;
+  if (pending_for_main() & AWAITED & ~ignored) fail("it got a signal while it was leaving");
+}
+
+// Delivers a pending signal that only ends or stops the process. That need not wait for a checkpoint, a lost node or a
+// replay.
+void take_default_action(Thread *thread) {
   if (is_any_handler_changing()) return;
-  uint64_t fatal = pending_signals(thread) & ~(caught | ignored | STOPPING | DUMPING);
-  if (fatal == 0) return;
-  block_signals(thread, ~fatal);
+  uint64_t plain = pending_signals(thread) & ~(caught | ignored | DUMPING);
+  if (plain == 0) return;
+  block_signals(thread, ~plain);
   aim_at_call(thread, SYS_getpid, (uint64_t[6]){0});
-  // The call is reached only if another thread has taken the signal.
+  // The call is reached after a stop, or if another thread has taken the signal.
   for (Stop stop = {0}; stop.kind != STOP_EXIT; stop = wait_for_stop(thread))
     trace(thread, PTRACE_SYSCALL, 0, stop.signal);
   unblock_signals(thread);

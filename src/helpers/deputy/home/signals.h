@@ -15,4 +15,7 @@ uint64_t signals_for_main(const Thread *thread);
 bool would_take_from_main(const Thread *thread);
 bool would_dump_core(int signal);
 void requeue_signal(Thread *thread, int signal);
-void end_if_signalled_fatally(Thread *thread);
+bool is_asked_to_end(const Thread *thread);
+bool is_main_thread_signalled(void);
+void take_default_action(Thread *thread);
+void cancel_if_signalled(void);

@@ -8,10 +8,12 @@ typedef struct {
   int port, attempt;
   Protection protection;
   int64_t away_ms;
+  unsigned is_asked; // by its user; a move that the balancer chose takes no liberties
 } Request;
 
 typedef struct {
   Request request;
+  int64_t requested_at;
   bool has_left, is_recalling, has_returned, is_node_lost;
   char reason[sizeof failure]; // why the process has come home, or has stayed
   const char *reason_code;     // names a reason on which the agent acts, or is empty
@@ -21,6 +23,8 @@ typedef struct {
   bool needs_consent;   // only its protection keeps the process at home
   uint64_t spare_bytes; // of the home's memory
   uint64_t max_log_bytes, checkpoint_count;
+  bool is_asked_to_end; // by a signal, whose handler is worth more than the protection
+  bool is_exposed;      // for such a signal, the log lacks what a replay would need
 
   Progress progress;        // the guest's latest report
   int64_t cpu_ns;           // of the copy, until it is added to `away_ns`

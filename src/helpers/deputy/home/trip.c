@@ -111,6 +111,7 @@ void receive_vectors(Thread *thread, const Message *message) {
 }
 
 static const char *why_trip_needs_home(const Registers *call) {
+  if (is_memory_call(call) && have_limits_changed()) return CHANGED_LIMIT;
   if (would_fill_locked_pages(call)) return "it changed locked memory";
   if (reads_own_memory_figures(call)) return "it read about its own memory in /proc";
   if (!is_memory_call(call)) return why_call_needs_home(call);
@@ -244,7 +245,9 @@ void continue_trip(Thread *thread, Stop stop) {
     unblock_signals(thread);
     thread->state = IDLE;
     thread->is_signalled = true;
-    link_send((Header){.type = MSG_SIGNAL, .thread = thread - threads}, NULL);
+    bool asks_to_end = is_asked_to_end(thread);
+    stay.is_asked_to_end |= asks_to_end;
+    link_send((Header){.type = MSG_SIGNAL, .thread = thread - threads, .value = asks_to_end}, NULL);
   } else if (stop.kind == STOP_SIGNAL) {
     if (thread->state == STEPPING) end_step(thread, stop.signal);
     else deliver(thread, stop.signal);

@@ -5,20 +5,31 @@
 #include "inherited.h"
 #include "pages.h"
 #include "shelf.h"
+#include "signals.h"
 
 #include <linux/userfaultfd.h>
 
 static uint64_t dropped_until;
 
+// Returns the memory of a process that has no file and no other process behind it.
+uint64_t own_bytes(void) { return 1024 * proc_field(process_id, "smaps_rollup", "\nPrivate_Dirty:"); }
+
 // Returns how much more memory the home needs with a checkpoint: the original's pages stay in use if they are on the
-// shelf, or shared with a parent or child, and those in swap are read in. Inherited memory counts once, for a replay.
+// shelf, or shared with a parent or child. Inherited memory is its own checkpoint.
 uint64_t checkpoint_surplus(void) {
-  const char *sums = read_proc(process_id, "smaps_rollup");
-  const char *all = strstr(sums, "\nAnonymous:"), *own = strstr(sums, "\nPrivate_Dirty:");
-  if (all == NULL || own == NULL) fail("its memory cannot be measured");
-  long shared_kb = atol(strchr(all, ':') + 1) - atol(strchr(own, ':') + 1);
-  EACH_REGION(region) shared_kb -= region->is_inherited ? size_of(region) / 1024 : 0;
-  return shelf_bytes() + 1024 * (MAX(shared_kb, 0) + proc_field(process_id, "status", "\nVmSwap:"));
+  int64_t shared = 1024 * proc_field(process_id, "smaps_rollup", "\nAnonymous:") - own_bytes(), shelved = 0;
+  EACH_REGION(region) {
+    if (region->is_inherited) shared -= size_of(region);
+    else if (region->kind == REGION_DATA) shelved += size_of(region);
+  }
+  return shelved + MAX(shared, 0);
+}
+
+// Adds what is read in from swap, and the copy of inherited memory that a replay needs.
+uint64_t peak_surplus(void) {
+  uint64_t bytes = checkpoint_surplus() + 1024 * proc_field(process_id, "status", "\nVmSwap:");
+  EACH_REGION(region) bytes += region->is_inherited ? size_of(region) : 0;
+  return bytes;
 }
 
 static void move_to_image(const Message *pages) {
@@ -27,6 +38,7 @@ static void move_to_image(const Message *pages) {
   if (end - dropped_until < DROP_BYTES) return;
   drop_pages(threads, dropped_until, end - dropped_until);
   dropped_until = end;
+  cancel_if_signalled();
 }
 
 static void send_anonymous(const Region *region) {

@@ -1,4 +1,6 @@
-import { expect, test } from 'vitest';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { expect, onTestFinished, test } from 'vitest';
 import { readPlainProcess } from '../../../../src/agent/jobs/adoption/plain-process.ts';
 import { newProgram } from '../../../../src/agent/jobs/adoption/programs.ts';
 import { type Ending, Prospect } from '../../../../src/agent/jobs/adoption/prospect.ts';
@@ -46,4 +48,26 @@ test('a process stays for a while after it has loaded a library', async () => {
     return verdict(prospect);
   });
   expect(verdicts).toEqual(['starting', 'starting', undefined]);
+});
+
+test('calls count as regular only while they go on', async () => {
+  const child = spawn('cat');
+  onTestFinished(() => void child.kill());
+  async function echo(count: number): Promise<void> {
+    for (let sent = 0; sent < count; sent++) {
+      child.stdin.write('.');
+      await once(child.stdout, 'data');
+    }
+  }
+  await echo(1);
+  const cat = readPlainProcess(child.pid ?? 0) ?? expect.unreachable();
+  const prospect = new Prospect({ now: () => 0, log() {} }, async () => newProgram());
+  async function verdictAt(usedMs: number, echoes: number): Promise<boolean | undefined> {
+    await echo(echoes);
+    prospect.observe(cat, usedMs, () => {});
+    return prospect.makesRegularCalls();
+  }
+  const verdicts = [await verdictAt(100, 0), await verdictAt(200, 5), await verdictAt(500, 5)];
+  verdicts.push(await verdictAt(3000, 20), await verdictAt(4000, 0));
+  expect(verdicts).toEqual([undefined, undefined, true, true, false]);
 });

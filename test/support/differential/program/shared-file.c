@@ -1,4 +1,4 @@
-// Steps on a read-only shared mapping, whose pages a guest copies until the file changes.
+// Steps on a read-only mapping, whose pages a guest copies until the file changes. A private one shows changes too.
 #include "steps.h"
 
 #define FILE_PAGES 64
@@ -16,10 +16,10 @@ void prepare_shared_file(void) {
 }
 
 void map_shared_file(void) {
-  int file = open(path, O_RDONLY);
+  int file = open(path, O_RDONLY), sharing = below(2) ? MAP_SHARED : MAP_PRIVATE;
   if (mapped.size > 0) REQUIRE(munmap(mapped.start, mapped.size) == 0);
   mapped.size = (FILE_PAGES / 4 + below(FILE_PAGES / 2)) * PAGE;
-  mapped.start = mmap(NULL, mapped.size, PROT_READ, MAP_SHARED, file, below(FILE_PAGES / 4) * PAGE);
+  mapped.start = mmap(NULL, mapped.size, PROT_READ, sharing, file, below(FILE_PAGES / 4) * PAGE);
   REQUIRE(mapped.start != MAP_FAILED && close(file) == 0);
 }
 

@@ -238,7 +238,7 @@ function whyEnded(
   if (move?.reason === 'bring' && isUntrusted) return 'that node is not trusted';
   if (move?.reason !== 'slower' || status.isNodeLost || status.needsConsent) return status.reason;
   return verdict?.isLosing
-    ? 'serving it there cost its home more than it saved'
+    ? 'being there cost it or its home more than it saved'
     : 'it waited so long for its home that it is faster there';
 }
 

@@ -2,6 +2,7 @@
 import type { DeputyStatus } from '../state-files.ts';
 
 export interface StayFacts {
+  readonly pid: number;
   readonly node: number;
   readonly status: DeputyStatus;
   readonly isProtected: boolean;
@@ -14,6 +15,7 @@ export interface StayFacts {
 
 export function describeStay(stay: StayFacts): readonly string[] {
   const { cpuMs, homeCpuMs, trips, overheadMs, isNodeLost, delegatedBytes = 0 } = stay.status;
+  const { workMs = cpuMs, lostMs = overheadMs } = stay.status;
   if (isNodeLost) return [`node ${stay.node} has failed, so the process is repeating its most recent work at home`];
   return [
     ...(stay.isUntrusted ? ['that node is not trusted, so it is called home as soon as its memory fits there'] : []),
@@ -23,14 +25,16 @@ export function describeStay(stay: StayFacts): readonly string[] {
           `it has read and written ${Math.ceil(delegatedBytes / 1e6)} MB directly on that node, without going through its home`,
         ]
       : []),
-    `it has computed for ${cpuMs} ms on that node and made ${trips} trips home for system calls; being away has cost it ${overheadMs} ms`,
+    `it has computed for ${workMs} ms on that node and made ${trips} trips home for system calls; being away has cost it ${lostMs} ms`,
     ...(homeCpuMs === undefined ? [] : [`sending and serving it has cost its home ${homeCpuMs} ms of CPU time`]),
+    `to attach a debugger, first run: echo 1 > /hpc/jobs/${stay.pid}/lock; migrate ${stay.pid} home`,
     stay.isProtected ? 'if that node fails, it goes on at home' : 'if that node fails, it is killed',
     `  ${describeConsent(stay)}`,
   ];
 }
 
-function describeConsent({ isProtected, consent }: StayFacts): string {
+function describeConsent({ isProtected, consent, status }: StayFacts): string {
+  if (status.isEnding) return 'it is handling a signal, which suspends its protection for a few seconds';
   if (consent !== undefined)
     return `it is ${isProtected ? 'protected as long as that costs little time; after that it may run unprotected' : 'unprotected'}, because ${consent}`;
   return isProtected

@@ -142,7 +142,7 @@ describe('a stay', () => {
   it.each([
     ['bring', true, undefined, 'that node is not trusted', 'interrupted'],
     ['bring', false, undefined, 'it called fork', 'interrupted'],
-    ['slower', false, true, 'serving it there cost its home more than it saved', 'finished'],
+    ['slower', false, true, 'being there cost it or its home more than it saved', 'finished'],
     ['slower', false, false, 'it waited so long for its home that it is faster there', 'finished'],
   ] as const)('explains a recall for the reason %s (%s, %s)', (why, isUntrusted, isLosing, reason, ending) => {
     const one = new Process().leave().move(1, why);

@@ -1,0 +1,3 @@
+#pragma once
+
+void restore_huge_pages(void);

@@ -1,0 +1,5 @@
+#pragma once
+#include "../protocol.h"
+
+bool can_report(const Progress *progress);
+void report(const char *phase);
