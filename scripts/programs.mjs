@@ -1,5 +1,5 @@
 // Lints all shell and Perl programs during npm test, with shellcheck(1) and perl -c under strict and warnings. This
-// includes programs in image recipes. C is checked by clang-format(1) here, and by gcc's warnings in the build.
+// includes programs in image recipes. C is checked by clang-format(1) and cppcheck(1) here, and by gcc in the build.
 //
 // JavaScript and TypeScript strings are linted if prefixed with /* sh */, /* bash */ or /* perl */.
 import { spawnSync } from 'node:child_process';
@@ -26,6 +26,12 @@ const exclusions = {
   SC2317: 'functions that only a trap calls are taken for unreachable code',
 };
 
+const cppcheckOptions = [
+  ...['--quiet', '--error-exitcode=1', '--enable=warning,portability,performance', '--inline-suppr'],
+  ...['--std=c11', '--platform=unix64', '-D_GNU_SOURCE'],
+  ...['_Noreturn', 'noreturn'].map((word) => `-D${word}=__attribute__((__noreturn__))`),
+];
+
 const programs = folders.flatMap(filesBelow).flatMap(programsIn);
 const work = mkdtempSync(join(tmpdir(), 'farm-programs-'));
 let isGood = true;
@@ -46,6 +52,7 @@ try {
     run('perl', [`-I${join(top, 'src/helpers')}`, '-Mstrict', '-wc', place]);
   const sources = ['bench', 'src', 'test'].flatMap(filesBelow).filter((place) => /\.[ch]$/.test(place));
   run('clang-format', ['--dry-run', '--Werror', ...sources.map((place) => join(top, place))]);
+  for (const program of ['deputy', 'pack']) run('cppcheck', [...cppcheckOptions, join(top, 'src/helpers', program)]);
 } finally {
   rmSync(work, { recursive: true });
 }

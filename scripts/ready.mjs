@@ -106,7 +106,7 @@ export const interopPackages = [
 export const pagePackages = ['chromium', 'fonts-dejavu-core', 'iproute2', 'openssl', 'pamtester'];
 
 /** Linters used by scripts/programs.mjs. */
-export const checkPackages = ['clang-format', 'perl-base', 'shellcheck'];
+export const checkPackages = ['clang-format', 'cppcheck', 'perl-base', 'shellcheck'];
 
 /** Programs that the checks in test/released/ start. */
 export const releasedPackages = [
