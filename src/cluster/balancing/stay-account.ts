@@ -17,7 +17,7 @@ export interface StayTimes {
   readonly homeMs: number;
   /** The program's own computing. */
   readonly awayMs: number;
-  /** The time that being away has taken from the program, whatever the cause. */
+  /** The CPU time that being away has taken from the program, whatever the cause. */
   readonly lostMs?: number;
 }
 

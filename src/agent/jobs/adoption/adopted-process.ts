@@ -516,11 +516,12 @@ export class AdoptedProcess {
 
   private announceEnd({ kind, node, status, reason }: StayEffect & { kind: 'lost' | 'returned' }): void {
     const { id: job } = this;
-    const { cpuMs, homeCpuMs: homeMs, trips, isNodeLost } = status;
+    const { cpuMs, workMs, lostMs, homeCpuMs: homeMs, trips, isNodeLost } = status;
+    const figures = { cpuMs, workMs, lostMs, homeMs, trips };
     this.options.onChange();
     this.options.onStayEnded(this);
     if (kind === 'lost') this.node.log('error', 'adoption.lost', { job, node, reason });
-    else this.node.log(isNodeLost ? 'warn' : 'info', 'adoption.returned', { job, node, cpuMs, homeMs, trips, reason });
+    else this.node.log(isNodeLost ? 'warn' : 'info', 'adoption.returned', { job, node, ...figures, reason });
   }
 
   private recordOwner(): void {

@@ -14,7 +14,7 @@
 #define REQUIRED_DIVISOR 4
 #define PREFERRED_DIVISOR 10
 // A stay begins with this much time for them.
-#define REQUIRED_CREDIT SECOND
+#define REQUIRED_CREDIT (3 * SECOND / 2)
 #define PREFERRED_CREDIT (SECOND / 4)
 // Unused time is saved up to this much, and for two copies of the whole memory.
 #define BURST SECOND

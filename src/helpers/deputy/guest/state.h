@@ -33,6 +33,7 @@ typedef struct {
 
   // Delegated files.
   bool are_files_too_costly;
+  int64_t file_ns;     // the tracer's CPU time for them
   uint64_t data_bytes; // of those in /mfs
   int64_t data_ns;     // the time that these bytes took
   int data_node;       // the node of the latest

@@ -37,7 +37,6 @@
 #define FORBIDDEN_CALL "it made a system call that the copy may not make"
 
 static bool is_pausing;
-static int64_t file_ns;
 
 static void interrupt(const Thread *thread) {
   if (thread->state >= COMPUTING) trace(thread, PTRACE_INTERRUPT, 0, 0);
@@ -107,7 +106,7 @@ static bool answer_from_file(Registers *call) {
   if (!is_file_transfer(call)) return false;
   int64_t began = clock_ns(CLOCK_THREAD_CPUTIME_ID);
   if (!answer_file_call(call)) return false;
-  file_ns += clock_ns(CLOCK_THREAD_CPUTIME_ID) - began;
+  guest.file_ns += clock_ns(CLOCK_THREAD_CPUTIME_ID) - began;
   return true;
 }
 
@@ -274,9 +273,9 @@ void handle_stops(bool asks_kernel) {
   // Bounded, so that a thread which keeps reading the clock or a file cannot keep the link waiting.
   for (int64_t deadline = clock_ns(CLOCK_MONOTONIC) + MILLISECOND; clock_ns(CLOCK_MONOTONIC) < deadline;) {
     if ((thread = next_stop(&stop, asks_kernel)) == NULL) return;
-    int64_t began = clock_ns(CLOCK_THREAD_CPUTIME_ID) - file_ns;
+    int64_t began = clock_ns(CLOCK_THREAD_CPUTIME_ID) - guest.file_ns;
     handle_stop(thread, stop);
-    int64_t ended = clock_ns(CLOCK_THREAD_CPUTIME_ID) - file_ns;
+    int64_t ended = clock_ns(CLOCK_THREAD_CPUTIME_ID) - guest.file_ns;
     if (thread->state != TRAVELLING) guest.progress.overhead_ns += 2 * (ended - began);
   }
   raise(SIGCHLD);

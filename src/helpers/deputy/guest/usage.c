@@ -1,5 +1,6 @@
 // Measures how far the program gets on this node, whatever slows it down. Its own work is its time in user mode, and
 // its page faults. The rest of its CPU time goes into stops and local system calls, which cost next to nothing at home.
+// That time is lost, and so is all of the tracer's.
 #include "usage.h"
 #include "../linux.h"
 #include "answers.h"
@@ -13,19 +14,18 @@
 #define MINOR_FAULTS_FIELD 10
 
 typedef struct {
-  int64_t at, cpu_ns, sampled_ns, user_ns, faults, overhead_ns;
+  int64_t cpu_ns, sampled_ns, user_ns, faults, tracer_ns;
   uint64_t clock_calls;
 } Usage;
 
 static Usage read_usage(void) {
   return (Usage){
-      .at = clock_ns(CLOCK_MONOTONIC),
       .cpu_ns = clock_ns(PROCESS_CPU_CLOCK(process_id)),
       .user_ns = clock_ns(PROCESS_CLOCK(process_id, CPUCLOCK_VIRT)),
       .sampled_ns = clock_ns(PROCESS_CLOCK(process_id, CPUCLOCK_PROF)),
       .faults = stat_field(MINOR_FAULTS_FIELD),
       .clock_calls = count_clock_calls(),
-      .overhead_ns = guest.progress.overhead_ns,
+      .tracer_ns = clock_ns(CLOCK_PROCESS_CPUTIME_ID) - guest.file_ns,
   };
 }
 
@@ -43,7 +43,7 @@ static int64_t clock_call_ns(void) {
 void measure_progress(void) {
   static Usage before;
   Usage now = read_usage();
-  if (before.at == 0) before = now;
+  if (before.tracer_ns == 0) before = now;
   int64_t cpu_ns = now.cpu_ns - before.cpu_ns, sampled_ns = now.sampled_ns - before.sampled_ns;
   double user_share = sampled_ns > 0 ? (double)(now.user_ns - before.user_ns) / sampled_ns : 1;
   int64_t work_ns = MIN(cpu_ns, (int64_t)(user_share * cpu_ns) + FAULT_NS * (now.faults - before.faults));
@@ -53,10 +53,8 @@ void measure_progress(void) {
     int64_t rest_ns = cpu_ns - clock_calls * clock_call_ns();
     work_ns = MIN(work_ns, MAX(rest_ns, 0));
   }
-  // A thread that waits for its trips costs nothing while another computes.
-  int64_t waited_ns = MIN(now.overhead_ns - before.overhead_ns, MAX(now.at - before.at - cpu_ns, 0));
   guest.progress.work_ns += work_ns;
-  guest.progress.lost_ns += cpu_ns - work_ns + waited_ns;
+  guest.progress.lost_ns += cpu_ns - work_ns + MAX(now.tracer_ns - before.tracer_ns, 0);
   guest.progress.cpu_ns = now.cpu_ns;
   before = now;
 }
