@@ -10,7 +10,7 @@ afterAll(() => nodes?.end());
 
 /** `paused` creates the file `ready`, and waits for the file `go`. */
 const prelude = /* bash */ `cd "$(mktemp -d)" || exit
-paused='open R, ">ready"; close R; select undef, undef, undef, 0.02 until -e "go"; print "ended\\n"'
+export paused='open R, ">ready"; close R; select undef, undef, undef, 0.02 until -e "go"; print "ended\\n"'
 ready() { until [ -e ready ]; do sleep 0.02; done; }
 `;
 const run = (script: string): Promise<string> => nodes.run(prelude + script);
