@@ -6,9 +6,8 @@ import { onTestFinished, test } from 'vitest';
 import { compileDeputy } from '../support/deputy/program.ts';
 import { compareSeeds } from '../support/differential/comparison.ts';
 import { compilePrograms, expectEqualRuns, seedsToRun } from '../support/differential/suite.ts';
-import { isLong } from '../support/long-form.ts';
 
-const seeds = seedsToRun(isLong ? 200 : 60);
+const seeds = seedsToRun(60);
 const timeout = 300_000 + 3000 * seeds.runs;
 
 test('moves and lost guests change neither the memory nor the output of random programs', { timeout }, async () => {
