@@ -1,7 +1,6 @@
 // The table of system calls. A process comes home for every call that is not listed as exact, so a call of a newer
 // kernel is safe too.
 #include "call-table.h"
-#include "calls.h"
 #include "linux.h"
 
 #include <limits.h>
@@ -137,7 +136,7 @@ static const CallInfo table[] = {
     [SYS_prlimit64]      = {.is_exact = sets_no_limit},
     [SYS_prctl]          = {.is_exact = is_about_name},
 
-    // Memory. home/mappings.c and home/file-mappings.c judge the calls that change the map.
+    // Memory. home/memory/mappings.c and home/memory/file-mappings.c judge the calls that change the map.
     [SYS_mmap]     = {CHANGES_MAP},
     [SYS_munmap]   = {CHANGES_MAP},
     [SYS_mprotect] = {CHANGES_MAP},
@@ -202,4 +201,28 @@ static const CallInfo table[] = {
 const CallInfo *info_of(const Registers *call) {
   static const CallInfo unknown;
   return call->orig_rax < COUNT(table) ? &table[call->orig_rax] : &unknown;
+}
+
+static bool discards_pages(int advice) {
+  return advice == MADV_DONTNEED || advice == MADV_FREE || advice == MADV_DONTNEED_LOCKED;
+}
+
+// Returns true for a call that must be repeated on the copy.
+bool is_memory_call(const Registers *call) {
+  return has_trait(call, CHANGES_MAP) ||
+         (call->orig_rax == SYS_madvise && discards_pages(call_argument(call, MEMORY_ADVICE)));
+}
+
+// Returns why the program must come home for this call, or NULL. It does not judge the memory calls.
+const char *why_call_needs_home(const Registers *call) {
+  const CallInfo *info = info_of(call);
+  if ((info->traits & EXACT) || (info->is_exact != NULL && info->is_exact(call))) return NULL;
+  return info->reason == NULL ? UNUSUAL_CALL : info->reason;
+}
+
+// Returns true for a call that the other node can make on a delegated file.
+bool is_file_transfer(const Registers *call) { return has_trait(call, DELEGABLE); }
+
+bool is_file_write(const Registers *call) {
+  return is_file_transfer(call) && info_of(call)->buffers[0].use == BUFFER_IN;
 }

@@ -1,6 +1,6 @@
 // What the deputy knows about each system call.
 #pragma once
-#include "tracee.h"
+#include "calls.h"
 
 #define UNUSUAL_CALL "it made a system call that only works at home"
 #define UNUSUAL_MAPPING "it changed a mapping in a way that only works at home"
@@ -50,5 +50,9 @@ typedef struct {
 } CallInfo;
 
 const CallInfo *info_of(const Registers *call);
+bool is_memory_call(const Registers *call);
+const char *why_call_needs_home(const Registers *call);
+bool is_file_write(const Registers *call);
+bool is_file_transfer(const Registers *call);
 
 static inline bool has_trait(const Registers *call, CallTrait trait) { return (info_of(call)->traits & trait) != 0; }

@@ -1,4 +1,4 @@
-// Answers questions about a system call, from its entry in call-table.c and from its arguments.
+// Examines the arguments of system calls: futexes, CPU clocks, memory and open files.
 #include "calls.h"
 #include "linux.h"
 
@@ -49,16 +49,6 @@ Thread *owner_of_clock(Thread *caller, const Registers *call) {
   return caller;
 }
 
-static bool discards_pages(int advice) {
-  return advice == MADV_DONTNEED || advice == MADV_FREE || advice == MADV_DONTNEED_LOCKED;
-}
-
-// Returns true for a call that must be repeated on the copy.
-bool is_memory_call(const Registers *call) {
-  return has_trait(call, CHANGES_MAP) ||
-         (call->orig_rax == SYS_madvise && discards_pages(call_argument(call, MEMORY_ADVICE)));
-}
-
 // Returns true if the range of a memory call overlaps memory that is not anonymous.
 bool names_other_memory(const Registers *call) {
   return overlaps(call_argument(call, MEMORY_START), call_argument(call, MEMORY_SIZE), REGION_DATA);
@@ -87,17 +77,3 @@ bool changes_only_anonymous_memory(const Registers *call) {
 
 // Takes open(path, flags) or openat(directory, path, flags).
 int open_flags(const Registers *call) { return call_argument(call, call->orig_rax == SYS_open ? 1 : 2); }
-
-// Returns why the program must come home for this call, or NULL. It does not judge the memory calls.
-const char *why_call_needs_home(const Registers *call) {
-  const CallInfo *info = info_of(call);
-  if ((info->traits & EXACT) || (info->is_exact != NULL && info->is_exact(call))) return NULL;
-  return info->reason == NULL ? UNUSUAL_CALL : info->reason;
-}
-
-// Returns true for a call that the other node can make on a delegated file.
-bool is_file_transfer(const Registers *call) { return has_trait(call, DELEGABLE); }
-
-bool is_file_write(const Registers *call) {
-  return is_file_transfer(call) && info_of(call)->buffers[0].use == BUFFER_IN;
-}

@@ -1,5 +1,4 @@
 #pragma once
-#include "call-table.h"
 #include "memory.h"
 
 bool is_plain_futex(const Registers *call);
@@ -9,9 +8,5 @@ bool overlaps(uint64_t start, uint64_t size, RegionKind least_kind);
 bool is_local_futex(const Registers *call);
 bool reads_cpu_clock(const Registers *call);
 Thread *owner_of_clock(Thread *caller, const Registers *call);
-bool is_memory_call(const Registers *call);
 bool changes_only_anonymous_memory(const Registers *call);
 int open_flags(const Registers *call);
-const char *why_call_needs_home(const Registers *call);
-bool is_file_write(const Registers *call);
-bool is_file_transfer(const Registers *call);

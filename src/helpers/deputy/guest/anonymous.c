@@ -1,7 +1,7 @@
 // Changes the copy's anonymous memory without a trip. The original repeats each change later, in the same order, when
 // it is too late to report an error. So this is limited to calls that cannot fail there, and every other one is a trip.
 #include "anonymous.h"
-#include "../calls.h"
+#include "../call-table.h"
 #include "../twins.h"
 #include "guards.h"
 #include "layout.h"

@@ -2,7 +2,7 @@
 // Only successes are answered here. The end of a file and every error are left to the original, which makes the same
 // call at the same position.
 #include "files.h"
-#include "../calls.h"
+#include "../call-table.h"
 #include "../delegation.h"
 #include "../link.h"
 #include "../twins.h"

@@ -1,6 +1,6 @@
 // The copy's side of pages.c: lends the pages that trips need, and follows the original's memory map.
 #include "lend.h"
-#include "../calls.h"
+#include "../call-table.h"
 #include "../cpu/watch.h"
 #include "../link.h"
 #include "../twins.h"

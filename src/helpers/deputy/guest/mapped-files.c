@@ -1,6 +1,6 @@
 // Loads read-only file mappings into the copy as its threads touch them, and follows the home's changes to them.
 #include "mapped-files.h"
-#include "../calls.h"
+#include "../call-table.h"
 #include "../cpu/watch.h"
 #include "../link.h"
 #include "filter.h"

@@ -11,7 +11,7 @@
 //
 // Whenever a state ends, `proceed` usually chooses the next one. A fault leads to LOADING or TRAVELLING.
 #include "threads.h"
-#include "../calls.h"
+#include "../call-table.h"
 #include "../cpu/watch.h"
 #include "../link.h"
 #include "../linux.h"

@@ -1,7 +1,7 @@
 // Tells the guest the home's time, and keeps the program from seeing it go back on its return.
 #include "clocks.h"
 #include "../link.h"
-#include "spare-memory.h"
+#include "memory/spare-memory.h"
 #include "stay.h"
 
 #include <x86intrin.h>

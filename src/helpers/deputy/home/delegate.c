@@ -2,11 +2,11 @@
 // The position stays in the original's descriptor, and is brought up to date before every trip. So a file is delegated
 // only while nobody else here could notice. See docs/decisions/deputy.md.
 #include "delegate.h"
-#include "../calls.h"
+#include "../call-table.h"
 #include "../link.h"
 #include "confine.h"
+#include "memory/pages.h"
 #include "neighbours.h"
-#include "pages.h"
 #include "park.h"
 
 #include <sys/inotify.h>

@@ -1,10 +1,10 @@
 // Examines the frozen original: whether it can leave, and what the copy must look like. See proc(5).
 #include "inspect.h"
-#include "../calls.h"
+#include "../call-table.h"
 #include "../registers.h"
 #include "cpu-time.h"
-#include "data-files.h"
 #include "descriptors.h"
+#include "memory/data-files.h"
 #include "transfer.h"
 
 #include <dirent.h>

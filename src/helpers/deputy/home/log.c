@@ -5,8 +5,8 @@
 #include "../memory.h"
 #include "../registers.h"
 #include "clocks.h"
-#include "image.h"
-#include "spare-memory.h"
+#include "memory/image.h"
+#include "memory/spare-memory.h"
 #include "stay.h"
 
 // A log is renewed when it has this fraction of the spare memory, or this size.

@@ -1,5 +1,5 @@
 #pragma once
-#include "../tracee.h"
+#include "../../tracee.h"
 
 bool let_copy_load(const Thread *thread);
 bool check_shared_files(void);

@@ -1,11 +1,11 @@
 // Takes the original's private memory away for a stay, and puts it back.
 #include "vacate.h"
-#include "../calls.h"
+#include "../../calls.h"
+#include "../signals.h"
 #include "image.h"
 #include "inherited.h"
 #include "pages.h"
 #include "shelf.h"
-#include "signals.h"
 
 #include <linux/userfaultfd.h>
 

@@ -1,7 +1,7 @@
 // Measures how much memory the home can spare for checkpoints and logs.
 #include "spare-memory.h"
-#include "../protocol.h"
-#include "stay.h"
+#include "../../protocol.h"
+#include "../stay.h"
 
 // This fraction of the home's memory is never used for protection.
 #define RESERVE_DIVISOR 16

@@ -1,5 +1,5 @@
 #pragma once
-#include "../regions.h"
+#include "../../regions.h"
 
 bool is_installed(const char *path);
 void judge_data_file(Region *region);

@@ -1,4 +1,4 @@
 #pragma once
-#include "../system.h"
+#include "../../system.h"
 
 void measure_spare_memory(void);

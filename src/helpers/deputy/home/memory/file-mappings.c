@@ -1,18 +1,17 @@
 // Maps, protects and unmaps files and shared memory during a stay, as dlopen(3) and readers of mapped data do.
 #include "file-mappings.h"
-#include "../buffers.h"
-#include "../calls.h"
-#include "../link.h"
+#include "../../buffers.h"
+#include "../../call-table.h"
+#include "../../link.h"
+#include "../delegate.h"
+#include "../descriptors.h"
+#include "../inspect.h"
+#include "../recall.h"
+#include "../stay.h"
 #include "data-files.h"
-#include "delegate.h"
-#include "descriptors.h"
-#include "inspect.h"
 #include "mappings.h"
 #include "pages.h"
-#include "recall.h"
-#include "shared-files.h"
 #include "shelf.h"
-#include "stay.h"
 
 #include <linux/magic.h>
 #include <sys/vfs.h>
@@ -74,14 +73,6 @@ bool can_change_mapping_away(const Registers *call) {
   default:
     return false;
   }
-}
-
-// Follows a call that has removed a range from the original.
-void forget_range(const Thread *thread, uint64_t start, uint64_t end) {
-  discard_shelved(thread, start, end);
-  remove_regions(start, end);
-  link_send((Header){.type = MSG_REGION, .thread = thread - threads, .address = start, .value = end - start}, NULL);
-  release_unmapped_files();
 }
 
 static RegionKind kind_of(uint64_t flags, uint64_t protection) {

@@ -1,5 +1,5 @@
 #pragma once
-#include "../regions.h"
+#include "../../regions.h"
 
 void send_inherited(const Region *region);
 void take_turn_to_replay(void);

@@ -1,8 +1,8 @@
 // Gives a process its huge pages back after a return, which has filled its memory with small ones. khugepaged would
 // take minutes for that. See MADV_COLLAPSE in madvise(2).
 #include "huge-pages.h"
-#include "../linux.h"
-#include "../tracee.h"
+#include "../../linux.h"
+#include "../../tracee.h"
 
 #define MIN_BYTES (4 * MEGABYTE)
 #define STEP_BYTES (32 * MEGABYTE)

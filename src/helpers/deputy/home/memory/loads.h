@@ -1,4 +1,4 @@
 #pragma once
-#include "../protocol.h"
+#include "../../protocol.h"
 
 void serve_load(const Message *message);

@@ -2,10 +2,10 @@
 // write to its file. The program can learn of a writer only on a trip, so it suffices to call it home before that trip
 // ends.
 #include "shared-files.h"
-#include "../memory.h"
-#include "confine.h"
-#include "neighbours.h"
-#include "recall.h"
+#include "../../memory.h"
+#include "../confine.h"
+#include "../neighbours.h"
+#include "../recall.h"
 
 #include <linux/magic.h>
 #include <sys/inotify.h>

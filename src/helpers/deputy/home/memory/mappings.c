@@ -1,15 +1,15 @@
 // Keeps the memory maps of the original and the copy equal while the program changes its anonymous memory.
 #include "mappings.h"
-#include "../calls.h"
-#include "../link.h"
-#include "../memory.h"
-#include "file-mappings.h"
-#include "inspect.h"
+#include "../../calls.h"
+#include "../../link.h"
+#include "../../memory.h"
+#include "../inspect.h"
+#include "../park.h"
+#include "../recall.h"
+#include "../stay.h"
 #include "pages.h"
-#include "park.h"
-#include "recall.h"
+#include "shared-files.h"
 #include "shelf.h"
-#include "stay.h"
 
 // Limits how far the original's memory map lags behind the copy's.
 #define MAX_ALLOWANCE 4096L
@@ -56,6 +56,14 @@ void map_on_copy(const Thread *thread, uint64_t start, uint64_t size, uint64_t p
   watch_new_memory(thread, start, size);
   uint64_t flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED | MAP_NORESERVE;
   send_memory_call(thread, SYS_mmap, (uint64_t[6]){start, size, protection, flags, -1});
+}
+
+// Follows a call that has removed a range from the original.
+void forget_range(const Thread *thread, uint64_t start, uint64_t end) {
+  discard_shelved(thread, start, end);
+  remove_regions(start, end);
+  link_send((Header){.type = MSG_REGION, .thread = thread - threads, .address = start, .value = end - start}, NULL);
+  release_unmapped_files();
 }
 
 // Repeats a call that the copy has made without a trip.

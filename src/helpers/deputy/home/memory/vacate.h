@@ -1,5 +1,5 @@
 #pragma once
-#include "../protocol.h"
+#include "../../protocol.h"
 
 uint64_t own_bytes(void);
 uint64_t checkpoint_surplus(void);

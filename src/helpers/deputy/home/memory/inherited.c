@@ -1,10 +1,10 @@
 // Sends memory that a process has inherited by fork(2). If a sibling has brought it to the other node already
 // (guest/siblings.c), only the blocks that differ cross the network.
 #include "inherited.h"
-#include "../digest.h"
-#include "../memory.h"
-#include "replies.h"
-#include "signals.h"
+#include "../../digest.h"
+#include "../../memory.h"
+#include "../replies.h"
+#include "../signals.h"
 
 #include <sys/file.h>
 

@@ -1,5 +1,5 @@
 #pragma once
-#include "../protocol.h"
+#include "../../protocol.h"
 
 void image_add(const Message *message);
 void image_add_inherited(uint64_t start, uint64_t end);

@@ -1,8 +1,9 @@
 #pragma once
-#include "../tracee.h"
+#include "../../tracee.h"
 
 void prepare_mappings(long locked_kb);
 void map_on_copy(const Thread *thread, uint64_t start, uint64_t size, uint64_t protection);
+void forget_range(const Thread *thread, uint64_t start, uint64_t end);
 bool have_limits_changed(void);
 bool take_spare_mappings(void);
 void follow_memory_call(const Message *message);

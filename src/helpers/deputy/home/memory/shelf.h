@@ -1,5 +1,5 @@
 #pragma once
-#include "../memory.h"
+#include "../../memory.h"
 
 uint64_t shelf_bytes(void);
 void reserve_shelf(void);

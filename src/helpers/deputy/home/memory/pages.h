@@ -1,5 +1,5 @@
 #pragma once
-#include "../tracee.h"
+#include "../../tracee.h"
 
 // Pages that have been copied elsewhere are dropped in batches of this size.
 #define DROP_BYTES (4 * MEGABYTE)

@@ -1,8 +1,8 @@
 // Tells the mappings of data files from those of programs. Even a private mapping shows what others write to its file,
 // but nobody can overwrite a running program or library without breaking it at home too.
 #include "data-files.h"
-#include "delegate.h"
-#include "stay.h"
+#include "../delegate.h"
+#include "../stay.h"
 
 // Returns true for a library, Java's archive of classes, or a file of the operating system. A library's code is mapped
 // only after its first part.

@@ -2,9 +2,9 @@
 // writable file mappings, whose missing pages userfaultfd cannot report, and inherited memory, whose pages stay shared
 // with the process's relatives that way.
 #include "shelf.h"
-#include "../twins.h"
+#include "../../twins.h"
+#include "../recall.h"
 #include "pages.h"
-#include "recall.h"
 
 #define RESERVING (MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE)
 // Files that are mapped during the stay get extensions of this size. No place is used twice, so their number is

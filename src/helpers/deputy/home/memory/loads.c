@@ -1,10 +1,10 @@
 // Provides the copy with read-only file mappings: with the name of a file that both nodes have, or else with its bytes.
 #include "loads.h"
-#include "../link.h"
-#include "../memory.h"
-#include "confine.h"
-#include "delegate.h"
-#include "descriptors.h"
+#include "../../link.h"
+#include "../../memory.h"
+#include "../confine.h"
+#include "../delegate.h"
+#include "../descriptors.h"
 #include "shared-files.h"
 
 #include <linux/magic.h>

@@ -1,10 +1,10 @@
 // Provides the original with the memory that its trips need. It has dropped its pages, and userfaultfd fetches those
 // that a trip touches.
 #include "pages.h"
-#include "../link.h"
-#include "../memory.h"
-#include "../twins.h"
-#include "stay.h"
+#include "../../link.h"
+#include "../../memory.h"
+#include "../../twins.h"
+#include "../stay.h"
 
 #include <linux/userfaultfd.h>
 
