@@ -137,7 +137,7 @@ static void handle_message(const Message *message) {
     break;
   case MSG_EXPOSED:
     if (protection == PROTECTION_REQUIRED && !stay.is_asked_to_end) link_abandon(NOT_PROTECTED);
-    else stay.is_exposed = true;
+    else note_exposure(true);
     break;
   default:
     handle_page_message(message);

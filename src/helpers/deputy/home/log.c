@@ -34,6 +34,13 @@ static bool log_input(Header *header, const void *data) {
   return true;
 }
 
+// While no replay is possible, a silent node gets as much time as in an unprotected stay.
+void note_exposure(bool is_exposed) {
+  stay.is_exposed = is_exposed;
+  link_minds_silence = !is_exposed;
+  link_set_timeout(is_exposed ? UNPROTECTED_TIMEOUT : PROTECTED_TIMEOUT);
+}
+
 // The frozen original is the first checkpoint.
 void start_log(void) {
   stay.max_log_bytes = MIN(MAX(stay.spare_bytes / LOG_DIVISOR, MIN_SPARE_BYTES), MAX_LOG_BYTES);
@@ -56,7 +63,7 @@ static void complete_checkpoint(const Message *message) {
   next = (State){0};
   image_commit();
   stay.checkpoint_count++;
-  stay.is_exposed = false;
+  if (stay.is_exposed) note_exposure(false);
 }
 
 // Other processes may have taken the memory since the guest was told how much there is.
@@ -96,7 +103,7 @@ bool log_message(const Message *message) {
     buffer_add(&expected, *header, message->data);
     return true;
   default:
-    if (is_logged(header->type))
+    if (is_logged(header->type) && !stay.is_exposed)
       buffer_add(&expected, (Header){.type = MSG_EXPECTED, .inputs = header->inputs, .digest = header->digest}, NULL);
     return false;
   }
@@ -104,7 +111,9 @@ bool log_message(const Message *message) {
 
 // Call it only between frames.
 void check_log_size(void) {
-  if (buffer_size(&inputs) + buffer_size(&expected) > LOG_OVERRUN * stay.max_log_bytes ||
+  // An exposed process would die of it, so this only stops a node that never renews the checkpoint.
+  uint64_t limit = LOG_OVERRUN * stay.max_log_bytes * (stay.is_exposed ? LOG_OVERRUN : 1);
+  if (buffer_size(&inputs) + buffer_size(&expected) > limit ||
       buffer_size(&next.layout) + buffer_size(&next.rest) > MAX_STATE_BYTES)
     link_abandon("its log has outgrown its limit");
 }
