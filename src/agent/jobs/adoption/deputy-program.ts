@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { FarmError, unlessError } from '../../../base/errors.ts';
 import { replaceFileUnsynced } from '../../../base/files/replace-file.ts';
-import { cgroupsTop } from '../proc/cgroups.ts';
+import { cgroupsTop, findCgroupsTop } from '../proc/cgroups.ts';
 import { statOf } from '../proc/processes.ts';
 
 /** Identifies a process even if its pid is reused. */
@@ -26,6 +26,7 @@ const minKernel = [6, 7] as const;
 /** Returns why a node with this kernel release cannot run the program, to follow the node's name. */
 export function whyDeputyIsUnavailable(kernel: string): string | undefined {
   if (!existsSync(deputyProgram())) return `lacks ${deputyProgram()}`;
+  if (findCgroupsTop() === undefined) return 'has no cgroup2';
   const [major = 0, minor = 0] = kernel.split('.').map((part) => Number.parseInt(part, 10));
   const isOlder = (major - minKernel[0] || minor - minKernel[1]) < 0;
   return isOlder ? `has a kernel older than Linux ${minKernel.join('.')}` : undefined;
