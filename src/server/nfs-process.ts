@@ -175,6 +175,8 @@ async function republish(now: Running, { overlay, rest }: PackedServed): Promise
 let running: Promise<Running> | undefined;
 
 async function handleMessage(message: ToProcess, socket: unknown): Promise<void> {
+  // A connection may be reset while it waits for a reload.
+  if (socket instanceof Socket) socket.on('error', () => socket.destroy());
   if (message.kind === 'start') {
     running = start(message);
     await running;
