@@ -1,4 +1,4 @@
-// What the parts of an agent share, and the interface of a part. daemon.ts lists them.
+// The interface of the agent's parts, and the state that they share. daemon.ts lists them.
 import manifest from '../../package.json' with { type: 'json' };
 import type { FarmError } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
@@ -51,7 +51,7 @@ interface AgentFiles {
 
 export type Wiring = ReturnType<typeof wire>;
 
-/** What parts tell each other. Each value is undefined until its part runs; outside a cluster, most never do. */
+/** Values that parts give each other. Each is undefined until its part runs; outside a cluster, most never do. */
 interface Shared {
   stage: Stage;
   system: SystemState;

@@ -1,4 +1,4 @@
-// What the agent gives its jobs, and what both kinds of job derive from that.
+// The context of jobs: the agent's services, and the values that both kinds of job derive from them.
 import { readFileSync } from 'node:fs';
 import { freemem, hostname, totalmem } from 'node:os';
 import type { Ipv4 } from '../../base/addresses.ts';

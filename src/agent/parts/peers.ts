@@ -27,7 +27,7 @@ import type { Member } from './cluster.ts';
 /** Beside the agent's own file. */
 const filesThreadScript = 'farm-files.cjs';
 
-/** What has started, in that order. It is closed in the opposite one. */
+/** The services that have started, in that order. They are closed in the opposite one. */
 type Running = { close(): unknown }[];
 
 /** Starts in the background. If that fails, the node remains a cluster member that runs no jobs. */

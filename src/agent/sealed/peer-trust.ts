@@ -1,4 +1,4 @@
-// How far this node trusts its peers. The agent chooses the open or the sealed policy once, and its parts ask that.
+// The policy for trusting peers, open or sealed. The agent chooses it once, and its parts consult it.
 // See docs/jobs/sealed.md.
 import { mfsHandleKey, type PairKeys } from '../../cluster/key.ts';
 import type { LinkGuard } from '../../cluster/link/link.ts';

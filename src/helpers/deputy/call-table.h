@@ -1,4 +1,4 @@
-// What the deputy knows about each system call.
+// The description of a system call, as an entry of the deputy's table.
 #pragma once
 #include "calls.h"
 
@@ -30,7 +30,7 @@ typedef struct {
   uint64_t size; // in the table, 0 stands for the third argument
 } CallBuffer;
 
-// How a call that can transfer any amount of data names its memory.
+// The form of the arguments by which a call names any amount of data.
 typedef enum {
   DATA_NONE,
   DATA_BUFFER,   // read(descriptor, buffer, size)

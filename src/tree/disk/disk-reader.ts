@@ -89,7 +89,7 @@ export class DiskReader {
   protected readonly isOverlay: boolean;
   protected readonly logsInOrder: boolean;
   protected readonly readsDirectories: boolean;
-  /** What default ACLs deny to the latest files that were made without a mode. */
+  /** The permission bits that default ACLs deny to the latest files that were made without a mode. */
   protected readonly withheldAtCreation = new LruCache<ObjectId, number>({ maxEntries: 4096 });
   protected readonly sweepTimer: NodeJS.Timeout;
   protected isClosed = false;

@@ -1,4 +1,4 @@
-// What farm doctor says of homes that farm does not serve, or has not made.
+// Tests doctor's findings about homes that farm does not serve, or has not made.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -88,7 +88,7 @@ export interface Move {
 
 export class AdoptedProcess {
   readonly id: JobId;
-  /** What the next agent will know. Only the effects of the rules change its `node`, `attempt`, `moves` and `awayMs`. */
+  /** The record for the next agent. Only the effects of the rules change its `node`, `attempt`, `moves` and `awayMs`. */
   record: AdoptionRecord;
   readonly prospect: Prospect;
   /** Outcome of the user's last request, for /hpc. */

@@ -13,7 +13,7 @@
 // a busy home, so more is spent on it.
 #define REQUIRED_DIVISOR 4
 #define PREFERRED_DIVISOR 10
-// A stay begins with this much time for them.
+// A stay begins with this much time for such checkpoints.
 #define REQUIRED_CREDIT (3 * SECOND / 2)
 #define PREFERRED_CREDIT (SECOND / 4)
 // Unused time is saved up to this much, and for two copies of the whole memory.

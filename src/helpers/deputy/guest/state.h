@@ -5,7 +5,7 @@
 // threads.c has the table of these states. In those before COMPUTING, the thread is stopped.
 typedef enum { HELD, TRAVELLING, LOADING, COMPUTING, WAITING, IN_FUTEX } GuestState;
 
-// What the guest side knows about its stay. A tracer serves only one.
+// The guest side's state of its stay. A tracer serves only one.
 typedef struct {
   Setup setup;
   Progress progress;

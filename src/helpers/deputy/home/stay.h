@@ -1,4 +1,4 @@
-// What the home knows about the current stay. Each request begins a new one, so no field needs a reset of its own.
+// The home's state of the current stay. Each request begins a new one, so no field needs a reset of its own.
 #pragma once
 #include "../link.h"
 
@@ -8,7 +8,7 @@ typedef struct {
   int port, attempt;
   Protection protection;
   int64_t away_ms;
-  unsigned is_asked; // by its user; a move that the balancer chose takes no liberties
+  unsigned is_asked; // by its user; only then may the stay take shortcuts that are not exact
 } Request;
 
 typedef struct {

@@ -1,4 +1,4 @@
-// What a process learns from its stays and its failed moves: how long it pauses, what its trips cost, and whether it
+// The lessons of a process's stays and failed moves: how long it pauses, what its trips cost, and whether it
 // can be protected. Pure.
 import type { MoveReason } from '../../../../cluster/balancing/situation.ts';
 import type { DeputyStatus } from '../state-files.ts';
@@ -22,7 +22,7 @@ export interface Lessons {
   readonly protectionRetryAt: number;
 }
 
-/** What the account of a stay says at its end. Only the stays that are to relieve their home's CPUs have one. */
+/** The verdict of a stay's account at its end. Only stays that are to relieve their home's CPUs have one. */
 export interface Verdict {
   readonly isLosing: boolean;
   /** True if the stay gives the process no reason to wait. */

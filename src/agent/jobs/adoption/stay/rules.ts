@@ -195,7 +195,7 @@ function close(state: StayState, stay: OpenStay, event: StayEvent & { kind: 'jud
   const lessons = status?.needsConsent ? postponeProtection(state.lessons, now) : state.lessons;
   const closed: StayState = { ...state, stay: { phase: 'home' }, lessons, lastReason: reason };
   if (!status?.hasLeft) {
-    // It dies with its deputy only if that had frozen it.
+    // A process that has not left dies with its deputy only if that had frozen it.
     if (hasFailed(status))
       effects.push({ kind: 'notifyIfKilled', reason: `it was leaving for node ${node}: ${reason}` });
     return { state: closed, effects };
