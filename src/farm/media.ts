@@ -16,7 +16,7 @@ import { FarmError } from '../base/errors.ts';
 import { removeTree } from '../base/files/remove-tree.ts';
 import { run } from '../base/processes.ts';
 import { fullImageMediumMenus, mediaFiles, mediaMenu, mediaScript } from '../boot/media.ts';
-import { unpackInitramfs } from '../image/boot/initramfs.ts';
+import { unpackInitramfs } from '../image/boot/initramfs-compression.ts';
 import { imagesDirectory } from './config/directory.ts';
 import type { Farm, Network, Profile } from './config/farm.ts';
 import { Images } from './images/images.ts';

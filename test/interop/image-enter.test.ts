@@ -19,7 +19,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { unpackInitramfs } from '../../src/image/boot/initramfs.ts';
+import { unpackInitramfs } from '../../src/image/boot/initramfs-compression.ts';
 import { cpioFile } from '../../src/image/formats/cpio.ts';
 import { parseMtree } from '../../src/image/formats/mtree.ts';
 import { verifyVersion } from '../../src/image/verify.ts';

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { unpackInitramfs } from '../../src/image/boot/initramfs.ts';
+import { unpackInitramfs } from '../../src/image/boot/initramfs-compression.ts';
 import { releaseInKernel } from '../../src/image/boot/root-kernel.ts';
 import { cpioFile } from '../../src/image/formats/cpio.ts';
 import { top } from '../support/farm-under-test.ts';

@@ -26,7 +26,7 @@ const reviewed: Readonly<Record<string, Readonly<Record<string, number>>>> = {
     'src/helpers/image/add-files.sh': 1,
     'src/helpers/image/finish-root.sh': 1,
     'src/helpers/image/unpack-kernel.sh': 1,
-    'src/image/boot/initramfs-parts.ts': 1,
+    'src/image/boot/initramfs-compression.ts': 1,
     'src/image/boot/initramfs.ts': 1,
     'src/image/making/build.ts': 3,
     'src/image/making/import.ts': 1,

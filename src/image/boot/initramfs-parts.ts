@@ -1,15 +1,13 @@
 // Splits an initramfs into a base and an archive for each driver, and joins those that one node needs. The kernel
 // unpacks compressed archives that follow each other (early-userspace/buffer-format.rst).
-import { closeSync, existsSync, mkdirSync, openSync, readFileSync, readSync, statSync, writeFileSync } from 'node:fs';
+import { closeSync, existsSync, openSync, readFileSync, readSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import * as z from 'zod';
 import { FarmError } from '../../base/errors.ts';
-import { removeTree } from '../../base/files/remove-tree.ts';
-import { run } from '../../base/processes.ts';
 import { afterCpio, type CpioEntry, decodeCpio, encodeCpio } from '../formats/cpio.ts';
 import { moduleName, readModuleIndex } from '../formats/modules.ts';
 import { firmwareOf } from './firmware.ts';
-import { unpackInitramfs } from './initramfs.ts';
+import { compress, compressDrivers, compressionOf, unpackInitramfs } from './initramfs-compression.ts';
 
 export const partsFile = 'initramfs.parts';
 export const partsIndexFile = 'initramfs.json';
@@ -52,17 +50,25 @@ function damaged(path: string, cause?: unknown): FarmError {
 
 /** Adds initramfs.parts and initramfs.json to a version that is being built. Throws `program.*`. */
 export async function splitInitramfs(building: string, epoch: number, signal: AbortSignal): Promise<void> {
-  const whole = readFileSync(join(building, 'initramfs'));
+  const path = join(building, 'initramfs');
+  const whole = readFileSync(path);
+  const compression = compressionOf(whole, path);
   const microcode = whole.subarray(0, whole.length - afterCpio(whole).length);
-  const entries = decodeCpio(await unpackInitramfs(join(building, 'initramfs'), { signal }));
+  const entries = decodeCpio(await unpackInitramfs(path, { signal }));
   const needs = dependenciesIn(entries);
   const inBase = new Set(rootModules.flatMap((name) => [name, ...(needs.get(name) ?? [])]));
   const drivers = new Map([...filesByModule(entries)].filter(([name]) => !inBase.has(name)));
   const moved = new Set([...drivers.values()].flat());
   const mark: CpioEntry = { path: partialMark, mode: 0o644, kind: 'file', data: Buffer.alloc(0) };
-  const parts = [[...entries.filter((entry) => !moved.has(entry)), mark], ...drivers.values()];
-  const archives = parts.map((part) => encodeCpio(withDirectories(part), epoch));
-  const [base = Buffer.alloc(0), ...others] = await compressEach(archives, join(building, 'parts'), signal);
+  const archiveOf = (part: readonly CpioEntry[]): Buffer => encodeCpio(withDirectories(part), epoch);
+  const kept = [...entries.filter((entry) => !moved.has(entry)), mark];
+  const base = await compress(compression, 'base', archiveOf(kept), signal);
+  const others = await compressDrivers(
+    compression,
+    [...drivers.values()].map(archiveOf),
+    join(building, 'parts'),
+    signal,
+  );
   let offset = microcode.length + base.length;
   const index: PartsIndex = { base: { offset: 0, bytes: offset }, modules: {} };
   const sizes = new Map([...drivers.keys()].map((name, position) => [name, others[position]?.length ?? 0]));
@@ -106,21 +112,6 @@ function withDirectories(entries: readonly CpioEntry[]): Iterable<CpioEntry> {
     if (parent !== '.' && !all.has(parent)) all.set(parent, { path: parent, mode: 0o755, kind: 'directory' });
   }
   return all.values();
-}
-
-/** Compresses the drivers in one process, since starting 400 would take longer than the work. */
-async function compressEach(archives: readonly Buffer[], directory: string, signal: AbortSignal): Promise<Buffer[]> {
-  mkdirSync(directory);
-  try {
-    const names = archives.map((_, position) => String(position));
-    for (const [position, archive] of archives.entries()) writeFileSync(join(directory, String(position)), archive);
-    // Every boot of every node fetches the base, so it is worth the highest level.
-    await run('zstd', ['-19', '--single-thread', '--quiet', ...names.slice(0, 1)], { cwd: directory, signal });
-    await run('zstd', ['-6', '--single-thread', '--quiet', ...names.slice(1)], { cwd: directory, signal, input: '' });
-    return names.map((name) => readFileSync(join(directory, `${name}.zst`)));
-  } finally {
-    removeTree(directory);
-  }
 }
 
 /** Returns the fewest names that stand for these modules, sorted; undefined if the initramfs lacks one. */

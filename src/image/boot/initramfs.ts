@@ -4,8 +4,8 @@ import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFi
 import { join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
 import { removeTree } from '../../base/files/remove-tree.ts';
-import { type RunOptions, run } from '../../base/processes.ts';
-import { afterCpio, type CpioEntry, cpioFile, encodeCpio } from '../formats/cpio.ts';
+import { run } from '../../base/processes.ts';
+import { type CpioEntry, cpioFile, encodeCpio } from '../formats/cpio.ts';
 import {
   formatModulesAlias,
   formatModulesDep,
@@ -23,14 +23,21 @@ import { publicKeyPath } from '../sign.ts';
 import { packProgram } from './boot-pack.ts';
 import { appletPaths } from './busybox.ts';
 import { findFirmware } from './firmware.ts';
+import { chooseCompression, compress, unpackInitramfs } from './initramfs-compression.ts';
+import type { KernelConfig } from './kernel-config.ts';
 import { microcodeArchive } from './microcode.ts';
 
 const busyboxPath = 'bin/busybox';
+
+/** Where kernels call modprobe, to load a PHY driver or a protocol on demand. Red Hat's and SUSE's use the second. */
+const usualModprobePaths = ['/sbin/modprobe', '/usr/sbin/modprobe'];
 
 export interface InitramfsOptions {
   /** Maps a path under lib/modules/RELEASE to a file on the server, if it exists. */
   readonly moduleFile: (path: string) => string | undefined;
   readonly release: string;
+  /** Undefined if the root does not tell how its kernel was built. */
+  readonly config: KernelConfig | undefined;
   /** Directory lib/firmware of the root, which may be missing. */
   readonly firmwareDirectory: string;
   readonly modules: ModuleChoice;
@@ -52,12 +59,17 @@ export interface Initramfs {
   readonly about: ImageManifest['initramfs'];
 }
 
-/** Builds the initramfs reproducibly. Throws `FarmError` `image.module`, `initramfs.entry`, `program.*`. */
+/** Builds the initramfs reproducibly. Throws `FarmError` `image.kernel`, `image.module`, `initramfs.entry`, `program.*`. */
 export async function buildInitramfs(options: InitramfsOptions): Promise<Initramfs> {
   const { moduleFile, release } = options;
-  const table = (name: string): string => {
+  const compression = chooseCompression(release, options.config);
+  const optionalTable = (name: string): string | undefined => {
     const file = moduleFile(name);
-    if (file !== undefined && existsSync(file)) return readFileSync(file, 'latin1');
+    return file !== undefined && existsSync(file) ? readFileSync(file, 'latin1') : undefined;
+  };
+  const table = (name: string): string => {
+    const text = optionalTable(name);
+    if (text !== undefined) return text;
     throw new FarmError(
       'image.kernel',
       `the modules of the kernel ${release} have no ${name}`,
@@ -67,7 +79,7 @@ export async function buildInitramfs(options: InitramfsOptions): Promise<Initram
   const fullIndex = readModuleIndex({
     dep: table('modules.dep'),
     builtin: table('modules.builtin'),
-    softdep: table('modules.softdep'),
+    softdep: optionalTable('modules.softdep') ?? '',
     alias: table('modules.alias'),
   });
   const index = withoutMissingModules(fullIndex, (path) => moduleFile(path) === undefined);
@@ -116,9 +128,7 @@ export async function buildInitramfs(options: InitramfsOptions): Promise<Initram
   });
   const archive = encodeCpio(entries.values(), options.epoch);
   options.onProgress(`compressing ${Math.round(archive.length / 1e6)} MB`);
-  // zstd decompresses five times faster than xz and compresses better than gzip. Level 19 would save an eighth but add
-  // 30 s per build. Single-threaded for reproducible output.
-  const bytes = await run('zstd', ['-12', '--single-thread', '-q', '-c'], { input: archive, signal: options.signal });
+  const bytes = await compress(compression, 'whole', archive, options.signal);
   const about = {
     modules: chosen.length,
     unpackedBytes: archive.length,
@@ -133,11 +143,6 @@ export async function buildInitramfs(options: InitramfsOptions): Promise<Initram
   return { bytes: Buffer.concat([microcodeArchive(options.firmwareDirectory, options.epoch), bytes]), about };
 }
 
-/** Returns the main cpio archive of an initramfs file, without the microcode. Throws `program.*`. */
-export function unpackInitramfs(path: string, options: Pick<RunOptions, 'signal'> = {}): Promise<Buffer> {
-  return run('zstd', ['--decompress', '--stdout', '--quiet'], { ...options, input: afterCpio(readFileSync(path)) });
-}
-
 /**
  * Extracts the static busybox from an initramfs for reuse; the server's own may be dynamically linked. Throws
  * `FarmError` `image.damaged`, `program.*`.
@@ -150,10 +155,13 @@ export async function extractBusybox(initramfs: string, output: string, signal: 
   writeFileSync(output, busybox, { mode: 0o755 });
 }
 
-/** Adds busybox, and a link for each of its applets where busybox would install it. */
+/** Adds busybox, and a link for each of its applets where busybox would install it or the kernel calls it. */
 async function addBusybox(options: InitramfsOptions, add: (entry: CpioEntry) => void): Promise<void> {
   add({ path: busyboxPath, mode: 0o755, kind: 'file', data: readFileSync(options.busybox) });
-  for (const path of await appletPaths(options.busybox, options.signal))
+  const modprobes = [...usualModprobePaths, options.config?.get('MODPROBE_PATH') ?? '']
+    .filter((path) => /^(\/\w[\w.-]*)*\/modprobe$/.test(path))
+    .map((path) => path.slice(1));
+  for (const path of [...(await appletPaths(options.busybox, options.signal)), ...modprobes])
     if (path !== busyboxPath) add({ path, mode: 0o777, kind: 'symlink', target: `/${busyboxPath}` });
 }
 
@@ -187,7 +195,7 @@ async function decompressModules(options: InitramfsOptions, chosen: readonly str
       throw new FarmError(
         'image.module',
         `${other} is compressed in a format that farm does not support`,
-        'name a kernel package of Debian or Ubuntu in the recipe',
+        'use a kernel whose modules are plain, or compressed with xz, zstd or gzip',
       );
     const copies = new Map(
       chosen.flatMap((path, position) =>
@@ -195,8 +203,8 @@ async function decompressModules(options: InitramfsOptions, chosen: readonly str
       ),
     );
     for (const [path, copy] of copies) copyFileSync(fileOf(path), copy);
-    // One process per format, since spawning 300 would take longer than the work. Debian uses xz, Ubuntu zstd, Alpine
-    // gzip.
+    // One process per format, since spawning 300 would take longer than the work. Debian and Red Hat use xz, Ubuntu
+    // and SUSE zstd, Alpine gzip.
     for (const [suffix, program] of [
       ['.xz', 'xz'],
       ['.zst', 'zstd'],

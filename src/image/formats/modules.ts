@@ -36,13 +36,13 @@ export const moduleClasses = {
   /** Virtual NICs: KVM, VMware, Hyper-V, Xen. */
   virtual: {
     directories: [],
-    optional: ['virtio_mmio', 'vmxnet3', 'hv_netvsc', 'pci_hyperv', 'xen_netfront'],
-    required: ['virtio_pci', 'virtio_net'],
+    optional: ['virtio_pci', 'virtio_net', 'virtio_mmio', 'vmxnet3', 'hv_netvsc', 'pci_hyperv', 'xen_netfront'],
+    required: [],
   },
   'usb-ethernet': {
     directories: ['kernel/drivers/net/usb'],
     optional: ['xhci_pci', 'ehci_pci', 'ohci_pci', 'uhci_hcd'],
-    required: ['usbcore'],
+    required: [],
   },
   /** Keyboards, for the shell on the console. */
   keyboard: {

@@ -7,6 +7,7 @@ import { FarmError } from '../../base/errors.ts';
 import type { AccountId } from '../account-ids.ts';
 import { addBusyboxRoot, isExcludedFromBusyboxRoot } from '../boot/busybox.ts';
 import { buildInitramfs, kernelRelease } from '../boot/initramfs.ts';
+import { parseKernelConfig } from '../boot/kernel-config.ts';
 import { installLoaders, writeNetBootImage } from '../boot/loader-packages.ts';
 import { translateImageError } from '../failure.ts';
 import { formatMtree } from '../formats/mtree.ts';
@@ -211,9 +212,11 @@ async function makeBootFiles(
       'name another package with kernel: in the recipe',
     );
   copyFileSync(join(bootFiles, kernel), join(building, 'kernel'));
+  const configFile = [join(bootFiles, `config-${release}`), join(modulesDirectory, release, 'config')].find(existsSync);
   const { bytes, about } = await buildInitramfs({
     moduleFile: (path) => join(modulesDirectory, release, path),
     release,
+    config: configFile === undefined ? undefined : parseKernelConfig(readFileSync(configFile, 'latin1')),
     firmwareDirectory: join(building, 'root/usr/lib/firmware'),
     modules: recipe.modules,
     busybox: busyboxIn(aside),

@@ -5,6 +5,7 @@ import { copyFileSync, cpSync, readFileSync, rmSync, writeFileSync } from 'node:
 import { join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
 import { buildInitramfs, extractBusybox } from '../boot/initramfs.ts';
+import { readKernelConfig } from '../boot/kernel-config.ts';
 import { writeNetBootImage } from '../boot/loader-packages.ts';
 import { chooseKernel, isKernelPath, moduleFiles, releaseInKernel } from '../boot/root-kernel.ts';
 import { pathChanges } from '../difference.ts';
@@ -188,6 +189,7 @@ export async function updateBootFiles(
   const initramfs = await buildInitramfs({
     moduleFile: moduleFiles(files, root, modules),
     release,
+    config: readKernelConfig(files, root, release),
     firmwareDirectory: join(root, modules, '../../firmware'),
     modules: manifest.initramfs.choice ?? loadRecipe('debian-13').modules,
     busybox,

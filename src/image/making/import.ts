@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
 import { readInput } from '../../base/files/read-input.ts';
 import { buildInitramfs } from '../boot/initramfs.ts';
+import { readKernelConfig } from '../boot/kernel-config.ts';
 import { addModules, copyBootFiles, type KernelDonor } from '../boot/kernel-from.ts';
 import { isLoaderPackage, writeNetBootImage } from '../boot/loader-packages.ts';
 import { chooseKernel, moduleFiles, type RootKernel, releaseInKernel } from '../boot/root-kernel.ts';
@@ -149,6 +150,7 @@ async function makeBootFiles(
   const initramfs = await buildInitramfs({
     moduleFile: moduleFiles(files, join(building, 'root'), modules),
     release,
+    config: readKernelConfig(files, join(building, 'root'), release),
     firmwareDirectory: join(building, 'root', modules, '../../firmware'),
     modules: loadRecipe('debian-13').modules,
     busybox,

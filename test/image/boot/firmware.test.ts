@@ -5,7 +5,8 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { findFirmware } from '../../../src/image/boot/firmware.ts';
-import { buildInitramfs, type InitramfsOptions, unpackInitramfs } from '../../../src/image/boot/initramfs.ts';
+import { buildInitramfs, type InitramfsOptions } from '../../../src/image/boot/initramfs.ts';
+import { unpackInitramfs } from '../../../src/image/boot/initramfs-compression.ts';
 import { cpioFile } from '../../../src/image/formats/cpio.ts';
 
 let top: string;
@@ -76,6 +77,7 @@ function initramfsOptions(): InitramfsOptions {
   return {
     moduleFile: (path) => join(top, 'modules', path),
     release: '6.12.1',
+    config: undefined,
     firmwareDirectory: join(top, 'firmware'),
     modules: 'all',
     busybox: busybox ?? '',

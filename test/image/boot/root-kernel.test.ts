@@ -137,6 +137,7 @@ describe('a root on the disk', () => {
       const { bytes, about } = await buildInitramfs({
         moduleFile: moduleFiles(entries, join(top, 'root'), modules),
         release: '2',
+        config: new Map([['RD_ZSTD', 'y']]),
         firmwareDirectory: join(top, 'none'),
         modules: 'all',
         busybox: busybox ?? '',
