@@ -54,14 +54,15 @@ export class Pc {
     this.signal = signal;
   }
 
-  /** A PC that `losesPower` is switched off while it downloads the pack. */
-  async boot(losesPower: boolean): Promise<Outcome> {
+  /** A PC that `losesPower` is switched off while it downloads the pack. One that `isSlow` always downloads it. */
+  async boot({ losesPower = false, isSlow = false } = {}): Promise<Outcome> {
     try {
       const menu = await this.runFirmware();
       await this.persist('dhcp', () => this.lease('initramfs'));
       await this.report(menu, '/stage?stage=initramfs');
       await this.report(menu, `/modules?names=${nicModule}`);
-      const pack = packUrl(menu);
+      const offered = packUrl(menu);
+      const pack = offered !== undefined && (isSlow || !(await this.isAlone(offered))) ? offered : undefined;
       if (pack !== undefined && losesPower) return await this.switchOffDuringDownload(pack);
       if (pack !== undefined) await this.downloadPack(pack, await this.fetchPieceList(pack));
       await this.report(menu, '/stage?stage=root');
@@ -121,6 +122,11 @@ export class Pc {
     await withHttp(this.host, this.signal, (http) => http.discard(url)).catch((error: unknown) =>
       this.log(`could not report ${path}: ${errorMessage(error)}`),
     );
+  }
+
+  private async isAlone(pack: URL): Promise<boolean> {
+    const advice = await withHttp(this.host, this.signal, (http) => http.read(new URL(`${pack}.advice`)));
+    return advice.toString() === 'skip\n';
   }
 
   /** Returns the name of the file. */

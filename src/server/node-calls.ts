@@ -41,8 +41,11 @@ const nodeCalls: ReadonlyMap<string, CoreCall> = new Map<string, CoreCall>([
 
 export const peersPath = /^\/images\/[\w.-]{1,100}\/[0-9a-f]{12}\/(?:boot\.pack|root\.squashfs)\.peers$/;
 
+const advicePath = /^\/images\/[\w.-]{1,100}\/[0-9a-f]{12}\/boot\.pack\.advice$/;
+
 /** Returns the handler of a path that only nodes may request. */
 export function nodeCallAt(path: string): CoreCall | undefined {
+  if (advicePath.test(path)) return onPackAdvice;
   return peersPath.test(path) ? onPeers : nodeCalls.get(path);
 }
 
@@ -92,8 +95,18 @@ function onModules({ bootTracker }: NodeCallParts, { query }: HttpRequest, node:
 }
 
 /** Peers are on one network, so that their traffic does not cross a router. */
+function swarmOf(node: Node, path: string): string {
+  return `${node.network.name} ${path.replace(/\.\w+$/, '')}`;
+}
+
+/** Unpacking the boot pack takes longer than reading its files from an idle server. */
+function onPackAdvice({ bootTracker }: NodeCallParts, { path }: HttpRequest, node: Node): HttpResponse {
+  const isAlone = bootTracker.bootsAlone(node) && !bootTracker.peers.hasOthers(swarmOf(node, path), node.address);
+  return { kind: 'text', text: isAlone ? 'skip\n' : 'load\n' };
+}
+
 function onPeers({ bootTracker }: NodeCallParts, { path }: HttpRequest, node: Node): HttpResponse {
-  const { rank, peers } = bootTracker.peers.announce(`${node.network.name} ${path}`, node.address);
+  const { rank, peers } = bootTracker.peers.announce(swarmOf(node, path), node.address);
   return { kind: 'text', text: `${[rank, ...peers].join('\n')}\n` };
 }
 

@@ -28,7 +28,7 @@ profiles:
   default:
     image: python
     console_login: true
-    kernel_args: ${JSON.stringify(kernelArgs.split(' '))}
+    kernel_args: ${JSON.stringify([...kernelArgs.split(' '), 'farm.pack_always'])}
     shared: [/home]
     openmosix: { adopt: users }
   secure: { inherit: default, root: ram, loader: shim }

@@ -35,6 +35,9 @@ import { type FarmStatus, farmStatus } from './status.ts';
 /** After this much silence a machine has left its loader, even without fetching a kernel. */
 const loaderTimeoutMs = 60_000;
 
+/** PCs that are switched on one by one within this time still boot as a room. */
+const roomWindowMs = 300_000;
+
 /** Fits one line of the status table. */
 const maxDetailLength = 200;
 
@@ -193,6 +196,16 @@ export class BootTracker {
     if (machine === undefined || (machine.stage !== 'dhcp' && machine.stage !== 'loader' && machine.stage !== 'menu'))
       return false;
     return this.clock.now() - machine.lastSeen < loaderTimeoutMs;
+  }
+
+  /** Returns true if no other node has begun a boot lately. */
+  bootsAlone(node: Node): boolean {
+    const since = this.clock.now() - roomWindowMs;
+    for (const { address, reached } of this.bootStateStore.all()) {
+      const { dhcp = 0, menu = 0, kernel = 0 } = reached;
+      if (address !== node.address && Math.max(dhcp, menu, kernel) > since) return false;
+    }
+    return true;
   }
 
   /** Handles an initramfs progress or failure report. */

@@ -43,6 +43,14 @@ export class PeerTracker {
     return { rank, peers };
   }
 
+  /** Returns true if a node other than `address` has the file or is getting it. */
+  hasOthers(swarm: string, address: Ipv4): boolean {
+    const now = this.clock.now();
+    for (const [other, peer] of this.peers)
+      if (other !== address && peer.swarm === swarm && now - peer.seenAt <= peerTimeoutMs) return true;
+    return false;
+  }
+
   /** A node that boots has lost its file. */
   forget(address: Ipv4): void {
     this.peers.delete(address);
