@@ -10,13 +10,17 @@ timezone: server
 translations: [firefox-esr-l10n, libreoffice-l10n, hunspell]
 
 packages:
-  # Screen, keyboard, mouse and sound. Radeon cards show nothing without their firmware.
+  # Screen, keyboard, mouse and sound. Without their firmware, Radeon and Intel's newer graphics show nothing,
+  # and Intel PCs with a digital microphone are silent.
   - xserver-xorg-core
   - xserver-xorg-input-libinput
   - xserver-xorg-video-fbdev
   - xserver-xorg-video-vesa
   - x11-xserver-utils
   - firmware-amd-graphics
+  - firmware-intel-graphics
+  - firmware-intel-sound
+  - firmware-sof-signed
   - pulseaudio
   - pavucontrol
 

@@ -75,7 +75,7 @@ export async function buildWithProgress(farm: string, recipe: string, sign = fal
     const { lacksFirmware = [] } = initramfs;
     if (lacksFirmware.length > 0)
       progress.done(
-        `note: no firmware for the NIC drivers ${lacksFirmware.join(', ')}; docs/images/building.md says how to add it`,
+        `note: no firmware for the drivers ${lacksFirmware.join(', ')}; some devices need it (docs/images/building.md)`,
       );
     if (image.losingCapabilities.length > 0)
       progress.done(

@@ -29,6 +29,8 @@ export interface BootSources {
   readonly parts?: Pick<ImageParts, 'hasPieces' | 'partialName'>;
   /** Returns the modules that the node's initramfs needs, if they are known. */
   readonly modules?: (node: Node) => readonly string[] | undefined;
+  /** Returns the arguments that carry the node's modprobe.d to the initramfs of an image version. */
+  readonly moduleArgs?: (node: Node, version: string) => readonly string[];
 }
 
 /** Returns undefined if the image is not built, or lacks the packed root that a RAM root needs. */
@@ -53,7 +55,11 @@ export function bootPlan(farm: Farm, node: Node, sources: BootSources): BootPlan
     server: network.server,
     httpPort: farm.httpPort,
     image,
-    kernelArgs: [...profile.kernelArgs.filter((arg) => !(hasConsole && isSerialConsole(arg))), ...sources.kernelArgs],
+    kernelArgs: [
+      ...(sources.moduleArgs?.(node, `${name}/${version}`) ?? []),
+      ...profile.kernelArgs.filter((arg) => !(hasConsole && isSerialConsole(arg))),
+      ...sources.kernelArgs,
+    ],
     bond,
     consoleLogin: profile.consoleLogin,
     partialInitramfs:

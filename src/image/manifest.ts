@@ -33,8 +33,10 @@ export interface ImageManifest {
     readonly unpackedBytes: number;
     /** Module classes included. Older images lack this field and the next. */
     readonly choice?: ModuleChoice;
-    /** NIC drivers whose required firmware is missing. */
+    /** Drivers that name firmware, and have none. Before 0.5.0, only six that cannot work without. */
     readonly lacksFirmware?: readonly string[];
+    /** The lines of the root's modprobe.d that it applies. Absent before 0.5.0, when it applied none. */
+    readonly modprobe?: readonly string[];
     /** True if it registers a boot key with the server. Absent before 0.3.0. */
     readonly registersKey?: boolean;
     /** True if it reports its modules, and reboots if it is a partial one that lacks the NIC's. Absent before 0.3.0. */

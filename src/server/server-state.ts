@@ -9,6 +9,7 @@ import type { Node } from '../farm/config/farm.ts';
 import { trustOf } from '../farm/config/trust.ts';
 import { ImageParts } from '../farm/images/image-parts.ts';
 import { Images } from '../farm/images/images.ts';
+import { ModuleOptions } from '../farm/images/module-options.ts';
 import { callAgent } from '../farm/jobs/agent-call.ts';
 import type { JobsOptions } from '../farm/jobs/jobs.ts';
 import { BootActions } from '../farm/machines/action-store.ts';
@@ -42,6 +43,7 @@ export class ServerState {
   readonly leases: LeaseStore;
   private readonly options: StateOptions;
   private readonly imageParts: ImageParts;
+  private readonly moduleOptions: ModuleOptions;
 
   /** Throws `FarmError` if farm.yaml is invalid. */
   constructor(options: StateOptions, hasLiveTunnel: (node: string) => boolean) {
@@ -53,6 +55,7 @@ export class ServerState {
     this.live = live;
     this.images = images;
     this.imageParts = new ImageParts(directory);
+    this.moduleOptions = new ModuleOptions(directory, this.imageParts);
     this.bootTracker = new BootTracker(live, clock, log, { images, servesDhcp: only.includes('dhcp'), hasLiveTunnel });
     this.disrupted = new DisruptedNodes(live, (node) => this.bootTracker.machineOf(node), clock, log);
     this.actions = new BootActions(live, log);
@@ -70,7 +73,7 @@ export class ServerState {
   /** Returns what a node boots: by default, or for this `action`. */
   plan(node: Node, action?: BootPlan['action']): BootPlan | undefined {
     const { live, images, actions, bootTracker, options } = this;
-    const { farm } = live.published;
+    const { farm, overlay } = live.published;
     return bootPlan(farm, node, {
       images,
       kernelArgs: options.kernelArgs,
@@ -79,6 +82,7 @@ export class ServerState {
       nicInUse: (one) => bootTracker.nicInUse(one),
       packedRoot: ({ name, version }) => images.packedRoot(`${name}/${version}`),
       parts: this.imageParts,
+      moduleArgs: (one, version) => this.moduleOptions.of(farm, overlay, one, version).kernelArgs,
       modules: ({ name }) => {
         const modules = bootTracker.modules.of(name);
         return modules && [...modules, ...trustOf(farm).kernelModules];

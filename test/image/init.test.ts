@@ -1,9 +1,9 @@
 // Runs images/initramfs/init, a node's first program, in busybox with a virtual clock.
 // Programs that would touch this machine are replaced by functions.
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { imagesSource } from '../../src/image/recipe.ts';
 
@@ -24,6 +24,10 @@ interface Machine {
   readonly kernelLog?: string;
   /** The initramfs has only some drivers. */
   readonly isPartial?: boolean;
+  /** The server's answer on whether to load the boot pack. */
+  readonly advice?: string;
+  /** More files, by their paths. */
+  readonly more?: Readonly<Record<string, string>>;
   /** Virtual seconds until the test ends. */
   readonly seconds?: number;
   /** modules.devname of the root; a root without modules has none. */
@@ -73,17 +77,18 @@ usleep() {
 reboot() { echo rebooted && exit 0; }
 dmesg() { cat TOP/log; }
 umount() { :; }
-modprobe() { :; }
+modprobe() { [ "$1" != -D ] || cat TOP/known; }
 xargs() { case "$*" in *modprobe*) tr '\\0' '\\n' >>TOP/drivers ;; *) command xargs "$@" ;; esac; }
 mknod() { echo "$*" >>TOP/nodes; }
 uname() { echo 6.12; }
 hostname() { :; }
-wget() { echo registered; }
+wget() { case "$*" in *.advice) cat TOP/advice ;; *) echo registered ;; esac; }
 nc() { :; }
 `;
 
 /** Runs init and returns its output, the data left for the agent, and the NIC's final addresses. */
-function boot({ commandLine = '', leases = [], nic, kernelLog = '', deviceNodes, isPartial, seconds = 12 }: Machine) {
+function boot(machine: Machine) {
+  const { commandLine = '', leases = [], nic, kernelLog = '', deviceNodes, isPartial, seconds = 12 } = machine;
   const device = join(top, 'sys/class/net/eth0');
   for (const path of ['proc', 'dev', 'etc', 'run', 'sys/class/net']) mkdirSync(join(top, path), { recursive: true });
   if (nic !== 'none') {
@@ -99,7 +104,7 @@ function boot({ commandLine = '', leases = [], nic, kernelLog = '', deviceNodes,
   if (nic === 'cannot be switched on') writeFileSync(join(top, 'broken'), '');
   for (const [name, alias] of Object.entries(devices)) {
     mkdirSync(join(top, 'sys/bus/pci/devices', name), { recursive: true });
-    writeFileSync(join(top, 'sys/bus/pci/devices', name, 'modalias'), `${alias}\n`);
+    writeFileSync(join(top, 'sys/bus/pci/devices', name, 'uevent'), `PCI_SLOT_NAME=${name}\nMODALIAS=${alias}\n`);
   }
   if (deviceNodes !== undefined) {
     mkdirSync(join(top, 'newroot/lib/modules/6.12'), { recursive: true });
@@ -113,8 +118,15 @@ function boot({ commandLine = '', leases = [], nic, kernelLog = '', deviceNodes,
     leases: leases.map((lease) => `${lease}\n`).join(''),
     log: kernelLog,
     addresses: '',
+    advice: machine.advice ?? '',
+    'etc/farm/firmware-packages': readFileSync(join(imagesSource, 'initramfs/firmware-packages'), 'utf8'),
+    'etc/modprobe.d/image.conf': '',
+    ...machine.more,
   };
-  for (const [name, content] of Object.entries(files)) writeFileSync(join(top, name), content);
+  for (const [name, content] of Object.entries(files)) {
+    mkdirSync(dirname(join(top, name)), { recursive: true });
+    writeFileSync(join(top, name), content);
+  }
   const here = (name: string): string =>
     readFileSync(join(imagesSource, 'initramfs', name), 'utf8').replace(
       /(?<![\w.*}-])\/(?!dev\/null)(?=(proc|sys|dev|run|newroot|etc)\b)/g,
@@ -170,7 +182,7 @@ describe.skipIf(busybox === undefined)('a node', () => {
   test('reports a NIC that cannot be brought up, and its missing firmware', () => {
     const { output } = boot({ nic: 'cannot be switched on', kernelLog });
     expect(output).toContain('cannot bring up eth0: No such file or directory\n');
-    expect(output).toContain(lacking);
+    expect(output).toContain(`${lacking}\nadd its package (in Debian 13: firmware-bnx2)`);
     expect(boot({ nic: 'cannot be switched on' }).output).not.toContain('firmware');
   });
 
@@ -180,12 +192,68 @@ describe.skipIf(busybox === undefined)('a node', () => {
     expect(boot({ nic: 'none', kernelLog }).output).toContain(lacking);
   });
 
+  const card = (files: Readonly<Record<string, string>>) =>
+    Object.fromEntries(Object.entries(files).map(([name, text]) => [`sys/bus/pci/devices/0000:02:00.0/${name}`, text]));
+  const realtek = card({ class: '0x020000\n', vendor: '0x10ec\n', device: '0x8127\n', modalias: 'pci:v000010EC\n' });
+  const usb = 'sys/bus/usb/devices/2-1';
+
+  test.each<[string, Readonly<Record<string, string>>, RegExp]>([
+    ['has no driver', realtek, /card 10ec:8127 at 0000:02:00\.0 has no driver.*\ngive the image a newer kernel/],
+    ['has a blacklisted driver', { ...realtek, known: '' }, /card 10ec:8127 at \S+ is blacklisted\nremove it/],
+    [
+      'its driver refuses',
+      { ...realtek, known: 'insmod /a/phy.ko\ninsmod /a/r8169.ko\n', log: '[ 1.0] r8169 0000:02:00.0: unknown chip\n' },
+      /driver r8169 has made no interface for the network card 10ec:8127.*\nthe kernel says: unknown chip\n/,
+    ],
+    [
+      'is on USB',
+      { [`${usb}/idVendor`]: '0bda', [`${usb}/idProduct`]: '8157', [`${usb}:1.0/bInterfaceClass`]: 'ff' },
+      /no network card is on the PCI bus.*\nthe USB device 0bda:8157 has no driver/,
+    ],
+  ])('shows the id of a NIC that %s, and the remedy', (_what, more, text) => {
+    expect(boot({ nic: 'none', more, seconds: 8 }).output).toMatch(text);
+  });
+
+  test('blames no card that only lacks a link', () => {
+    const { output } = boot({ nic: 'no link', more: { ...realtek, ...card({ 'net/eth0': '' }) }, seconds: 8 });
+    expect(output).toMatch(/^Linux .*\n(waiting for a link on eth0\n){2}$/);
+  });
+
   const root = { leases: [farm], commandLine: 'farm.root=10.11.0.2:/own farm.server=10.11.0.2' };
   const deviceNodes =
     '# Device nodes to trigger on-demand module loading.\nautofs4 autofs c10:235\ntun net/tun c10:200\nloop loop b7:0\n';
 
   test('creates the device nodes that autoload modules', () => {
     expect(boot({ ...root, deviceNodes }).nodes).toBe('-m 0600 /dev/autofs c 10 235\n-m 0666 /dev/net/tun c 10 200\n');
+  });
+
+  test('loads the driver of a device that has its alias only in uevent', () => {
+    const more = { 'sys/bus/auxiliary/devices/mlx4_core.eth.0/uevent': 'MODALIAS=auxiliary:mlx4_core.eth\n' };
+    expect(boot({ ...root, more }).drivers).toContain('auxiliary:mlx4_core.eth\n');
+  });
+
+  test("takes a blacklist from its command line, which can replace the image's modprobe.d", () => {
+    boot({
+      ...root,
+      commandLine: `${root.commandLine} farm.skip_modprobe_d modprobe.blacklist=a,b modprobe.blacklist=c`,
+    });
+    expect(readdirSync(join(top, 'etc/modprobe.d'))).toEqual(['arguments.conf']);
+    expect(readFileSync(join(top, 'etc/modprobe.d/arguments.conf'), 'utf8')).toBe(
+      'blacklist a\nblacklist b\nblacklist c\n',
+    );
+  });
+
+  test.each([
+    ['skips the boot pack if the server is idle', 'skip\n', '1000', '', true],
+    ['loads it among other nodes', 'load\n', '1000', '', false],
+    ['loads it from an older server', '', '1000', '', false],
+    ['loads it on a slow link', 'skip\n', '100', '', false],
+    ['loads it on request', 'skip\n', '1000', 'farm.pack_always', false],
+  ])('%s', (_what, advice, speed, arg, skips) => {
+    const commandLine = `${root.commandLine} farm.pack=/boot.pack ${arg}`;
+    const { output } = boot({ ...root, commandLine, advice, more: { 'sys/class/net/eth0/speed': `${speed}\n` } });
+    // This machine cannot divert its mount, which it finds out once it has the list of pieces.
+    expect(output).toContain(skips ? 'booting without the boot pack' : 'no boot pack: this kernel');
   });
 
   test('loads disk drivers only if the root has none', () => {

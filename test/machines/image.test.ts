@@ -1,13 +1,16 @@
 // Inspects the default image from `farm image build`, and boots its kernel and initramfs in QEMU.
 
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { release as hostRelease, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, describe, expect, test } from 'vitest';
+import { afterEach, describe, expect, onTestFinished, test } from 'vitest';
+import { debianPackageOf } from '../../src/farm/explain/hardware/firmware-packages.ts';
 import { findVersion, manifestOf } from '../../src/farm/images/stored-images.ts';
+import { unpackInitramfs } from '../../src/image/boot/initramfs-compression.ts';
 import { parseMtree } from '../../src/image/formats/mtree.ts';
 import { versionOf } from '../../src/image/manifest.ts';
 import { labKernelArgs } from '../../src/lab/lab.ts';
@@ -15,6 +18,7 @@ import { labCpuModel } from '../../src/lab/qemu.ts';
 import { imageBase } from '../../src/tree/image-base.ts';
 import { makeFarm } from '../support/farm-under-test.ts';
 import { itInLongForm } from '../support/long-form.ts';
+import { insertedModules, nameOf, wiredNicDrivers } from './nic-drivers.ts';
 
 const stored = findVersion(makeFarm('image-test'), 'debian-13');
 const image = { ...stored, manifest: manifestOf(stored) };
@@ -84,6 +88,45 @@ describe('a built image', () => {
     const { stdout } = spawnSync('chroot', [join(image.directory, 'root'), '/usr/bin/node', '--version']);
     expect(stdout.toString()).toMatch(/^v2\d\./);
   });
+});
+
+describe('every wired NIC driver', () => {
+  /** Runs the initramfs's own modprobe in a chroot. */
+  async function checkDrivers(place: RegExp): Promise<void> {
+    const { release } = image.manifest.kernel;
+    const top = mkdtempSync(join(tmpdir(), 'farm-nic-drivers-'));
+    onTestFinished(() => rmSync(top, { recursive: true }));
+    execFileSync('cpio', ['-i', '--quiet'], {
+      cwd: top,
+      input: await unpackInitramfs(join(image.directory, 'initramfs')),
+    });
+    if (hostRelease() !== release) symlinkSync(release, join(top, 'lib/modules', hostRelease()));
+    const drivers = wiredNicDrivers(join(image.directory, 'root'), release, place);
+    expect(drivers.map(({ name }) => name)).toEqual(expect.arrayContaining(['mlx4_en', 'ne2k_pci', 'asix', 'vmxnet3']));
+    const args = [top, 'modprobe', '-D', '-a', ...drivers.map(({ modalias }) => modalias)];
+    const { stdout, stderr } = spawnSync('chroot', args, { encoding: 'utf8' });
+    expect(stderr).toBe('');
+    const loaded = insertedModules(stdout)
+      .filter((path) => existsSync(join(top, path)))
+      .map(nameOf);
+    const present = readdirSync(join(top, 'lib/modules', release), { recursive: true, encoding: 'utf8' }).map(nameOf);
+    for (const { name, modules, firmware } of drivers) {
+      expect(loaded, name).toContain(name);
+      expect(present, name).toEqual(expect.arrayContaining([...modules]));
+      // The default image has no firmware.
+      expect(image.manifest.initramfs.lacksFirmware?.includes(name), name).toBe(firmware.length > 0);
+      for (const file of firmware) expect(debianPackageOf(file, image.manifest.suite), file).toBeDefined();
+    }
+    // Drivers find their PHYs, and USB NICs their controllers, only when they run.
+    const aliases = readFileSync(join(image.directory, 'root/lib/modules', release, 'modules.alias'), 'latin1');
+    const helpers = [...aliases.matchAll(/^alias (?:mdio:\S+ (\w+)|pci:\S+ ([eoux]hci\w+))$/gm)];
+    expect(present).toEqual(expect.arrayContaining(helpers.map(([, phy, controller]) => phy ?? controller)));
+  }
+
+  test('loads by its alias with its helpers, and its firmware has a known package', () =>
+    checkDrivers(/^kernel\/drivers\/(net|staging)\//));
+
+  itInLongForm('does so in whichever directory it is', () => checkDrivers(/./));
 });
 
 /** A machine with 512 MB, QEMU's own DHCP server (10.0.2.2), and a serial console to wait for lines on. */
@@ -222,6 +265,18 @@ describe('the initramfs', () => {
     await machine.until(/no network card has a link; cards: /);
     await machine.until(/trying again in 2 s; press Enter for a shell/);
     await machine.until(/waiting for a network card/);
+  });
+
+  itInLongForm('names a card whose driver is blacklisted, missing or of no use', async () => {
+    machine = new Machine('farm.shell modprobe.blacklist=e1000,pcnet32,8139cp quiet', ['e1000', 'pcnet', 'rtl8139']);
+    await machine.until(/farm\.shell: press Enter/);
+    machine.type('');
+    await machine.until(/a shell on ttyS0/);
+    machine.type('sed -i /pcnet32/d /lib/modules/*/modules.alias; exit');
+    await machine.until(/the driver of the network card 8086:100e at 0000:00:0\d\.0 is blacklisted/);
+    await machine.until(/the network card 1022:2000 at \S+ has no driver in this initramfs\s+.*a newer kernel/);
+    await machine.until(/the driver 8139too has made no interface for the network card 10ec:8139/);
+    await machine.until(/the kernel says: .*use 8139cp/);
   });
 
   test('opens a shell on the requesting console, and continues when it exits', async () => {

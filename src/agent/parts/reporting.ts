@@ -9,6 +9,7 @@ import { TakeOverWatch } from '../reports/take-over-watch.ts';
 import { sessionInstructions } from '../settings/session-instructions.ts';
 import { agentVersion, leaveTimeoutMs, now, type Part, type Wiring } from '../wiring.ts';
 import type { Member } from './cluster.ts';
+import { watchDevices } from './devices.ts';
 
 export function startReporting(wiring: Wiring, member: Member, mounts: MountWatcher): Part {
   const { settings, config, keys, metrics, log } = wiring;
@@ -18,11 +19,13 @@ export function startReporting(wiring: Wiring, member: Member, mounts: MountWatc
   const runCommands = createCommandRunner({ ...to, node: self.id, incarnation: () => table.incarnation, keys, hpc });
   const applyCpuFeatures = sessionInstructions({ isAdopting: config.adopt !== 'off', log });
   const compose = reportComposer(now);
+  const devices = watchDevices(wiring);
   let takeOverWatch: TakeOverWatch | undefined;
   const reporter = new Reporter({
     ...to,
     interval: settings.reportInterval,
-    report: () => compose(ownPart(wiring, member, mounts), metrics.measures(), table),
+    report: () =>
+      compose({ ...ownPart(wiring, member, mounts), lackingDevices: devices.lacking() }, metrics.measures(), table),
     key: () => keys()[0],
     answered(body, hasStandby) {
       if (hasStandby) takeOverWatch ??= watchForTakeOver(wiring);
@@ -32,7 +35,7 @@ export function startReporting(wiring: Wiring, member: Member, mounts: MountWatc
     },
   });
   wiring.shared.reporter = reporter;
-  return { leave: () => Promise.all([takeOverWatch?.close(), reporter.sendFinal(leaveTimeoutMs)]) };
+  return { leave: () => Promise.all([devices.leave?.(), takeOverWatch?.close(), reporter.sendFinal(leaveTimeoutMs)]) };
 }
 
 function ownPart({ settings, shared, sampler }: Wiring, { self }: Member, mounts: MountWatcher): OwnPart {

@@ -18,6 +18,7 @@ export type OwnPart = Pick<
   | 'system'
   | 'failedUnits'
   | 'missingMounts'
+  | 'lackingDevices'
   | 'linkSpeed'
   | 'takesJobs'
   | 'lacksCriu'

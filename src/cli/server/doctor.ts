@@ -32,6 +32,8 @@ import {
   programFinding,
 } from '../../farm/explain/doctor-programs.ts';
 import type { Finding } from '../../farm/explain/finding.ts';
+import { lackingDeviceFindings } from '../../farm/explain/hardware/lacking-devices.ts';
+import { moduleOptionFindings } from '../../farm/explain/hardware/module-options.ts';
 import { pendingIdChangeFindings } from '../../farm/explain/id-changes.ts';
 import { imageSecretFindings } from '../../farm/explain/image-secrets.ts';
 import { imagesLacking } from '../../farm/explain/images-lacking.ts';
@@ -93,6 +95,7 @@ export function doctorCommand(features: readonly Feature[]): Command {
         ...ineffectiveOverlayFindings(farm, trial),
         ...ineffectiveImageFindings(farm, trial),
         ...deviceFindings(farm, trial),
+        ...moduleOptionFindings(farm, trial.files),
         ...(await managedFileFindings(farm)),
         ...containerFindings(farm, trial),
         ...storedImages(directory).flatMap(({ versions }) => versions.flatMap(imageSecretFindings)),
@@ -101,6 +104,7 @@ export function doctorCommand(features: readonly Feature[]): Command {
         ...localBootFindings(farm),
         ...forgetFindings(farm),
         ...ofNodes,
+        ...lackingDeviceFindings(farm, nodes),
         ...disruptionFindings(status),
         ...conflictFindings(await conflictSummary(directory, farm.nodes, { isFresh: true })),
         ...cpuFindings(status.cpuKinds ?? []),

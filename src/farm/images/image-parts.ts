@@ -31,6 +31,12 @@ export class ImageParts {
     return existsSync(join(this.directory, version, `${file}${piecesSuffix}`));
   }
 
+  /** Returns whether a version's initramfs has this module; undefined if it has no parts, which would tell. */
+  hasModule(version: ImageVersion, name: string): boolean | undefined {
+    const index = this.index(version);
+    return index && Object.hasOwn(index.modules, name);
+  }
+
   /** Returns the name of the initramfs with just these modules; undefined if only the whole one will do. */
   partialName(version: ImageVersion, modules: readonly string[]): string | undefined {
     const index = this.index(version);

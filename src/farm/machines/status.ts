@@ -151,6 +151,7 @@ function summary(report: AgentReport | undefined): AgentSummary | undefined {
     hardware,
     image: report.image,
     missingMounts: report.missingMounts,
+    lackingDevices: report.lackingDevices,
     lacksCriu: report.lacksCriu,
     loggedIn: people?.length,
   };

@@ -2,15 +2,10 @@
 import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 
-/**
- * Other drivers list firmware too, but work without it (r8169, e100, tg3) or load it from the NIC (cxgb3, netxen_nic).
- */
-const driversRequiringFirmware: ReadonlySet<string> = new Set(['bna', 'bnx2', 'bnx2x', 'liquidio', 'qed', 'typhoon']);
-
 export interface Firmware {
   /** Contents by relative path, still compressed as the root's kernel expects. */
   readonly files: ReadonlyMap<string, Buffer>;
-  /** Sorted names of modules whose required firmware is missing. */
+  /** Sorted names of modules that name firmware, and get none. Whether a device needs it shows only on the node. */
   readonly lacking: readonly string[];
 }
 
@@ -22,7 +17,7 @@ export function findFirmware(modules: ReadonlyMap<string, Buffer>, directory: st
   for (const [module, bytes] of modules) {
     const found = firmwareOf(bytes, present);
     for (const path of found) files.set(path, readFileSync(join(directory, path)));
-    if (found.length === 0 && driversRequiringFirmware.has(module)) lacking.push(module);
+    if (found.length === 0 && firmwareNames(bytes).length > 0) lacking.push(module);
   }
   return { files, lacking: lacking.sort() };
 }
@@ -38,13 +33,13 @@ function firmwareNames(module: Buffer): string[] {
   return [...module.toString('latin1').matchAll(/firmware=([^\0%]+)\0/g)].map(([, name = '']) => name);
 }
 
-/** Also matches .xz and .zst suffixes, which firmware_class accepts. */
+/** The kernel also looks in updates/ and in a directory with its release, and accepts the suffixes .xz and .zst. */
 function globToRegExp(name: string): RegExp {
   const escaped = name
     .replace(/[.+^${}()|[\]\\]/g, '\\$&')
     .replaceAll('*', '[^/]*')
     .replaceAll('?', '[^/]');
-  return new RegExp(`^${escaped}(\\.(xz|zst))?$`);
+  return new RegExp(`^(updates/)?(\\d+\\.\\d[^/]*/)?${escaped}(\\.(xz|zst))?$`);
 }
 
 /** Skips symlinks that leave the directory: an imported root could use them to expose server files. */

@@ -26,6 +26,7 @@ import { findFirmware } from './firmware.ts';
 import { chooseCompression, compress, unpackInitramfs } from './initramfs-compression.ts';
 import type { KernelConfig } from './kernel-config.ts';
 import { microcodeArchive } from './microcode.ts';
+import { busyboxLine, modprobeRules, readModprobeFiles } from './modprobe-config.ts';
 
 const busyboxPath = 'bin/busybox';
 
@@ -38,6 +39,8 @@ export interface InitramfsOptions {
   readonly release: string;
   /** Undefined if the root does not tell how its kernel was built. */
   readonly config: KernelConfig | undefined;
+  /** The root, for its modprobe.d. */
+  readonly rootDirectory: string;
   /** Directory lib/firmware of the root, which may be missing. */
   readonly firmwareDirectory: string;
   readonly modules: ModuleChoice;
@@ -80,10 +83,11 @@ export async function buildInitramfs(options: InitramfsOptions): Promise<Initram
     dep: table('modules.dep'),
     builtin: table('modules.builtin'),
     softdep: optionalTable('modules.softdep') ?? '',
+    weakdep: optionalTable('modules.weakdep'),
     alias: table('modules.alias'),
   });
   const index = withoutMissingModules(fullIndex, (path) => moduleFile(path) === undefined);
-  const chosen = selectModules(index, options.modules, await vendorNicDrivers(options, index));
+  const chosen = selectModules(index, options.modules, await otherNicDrivers(options, index));
   options.onProgress(`${chosen.length} modules`);
   const entries = new Map<string, CpioEntry>();
   const add = (entry: CpioEntry): void => {
@@ -101,10 +105,12 @@ export async function buildInitramfs(options: InitramfsOptions): Promise<Initram
   add({ path: 'init', mode: 0o755, kind: 'file', data: readFileSync(join(imagesSource, 'initramfs/init')) });
   for (const name of ['udhcpc.script', 'report-stage', 'tpm-quote'])
     add({ path: `etc/${name}`, mode: 0o755, kind: 'file', data: readFileSync(join(imagesSource, 'initramfs', name)) });
+  const addText = (path: string, text: string): void =>
+    add({ path, mode: 0o644, kind: 'file', data: Buffer.from(text, 'latin1') });
+  addText('etc/farm/firmware-packages', readFileSync(join(imagesSource, 'initramfs/firmware-packages'), 'latin1'));
   const program = packProgram();
   if (program !== undefined) add({ path: 'bin/farm-pack', mode: 0o755, kind: 'file', data: readFileSync(program) });
-  if (options.modulus !== undefined)
-    add({ path: publicKeyPath, mode: 0o644, kind: 'file', data: Buffer.from(`${options.modulus}\n`) });
+  if (options.modulus !== undefined) addText(publicKeyPath, `${options.modulus}\n`);
   const modules = `lib/modules/${options.release}`;
   const plain = await decompressModules(options, chosen);
   for (const [path, data] of plain)
@@ -114,18 +120,15 @@ export async function buildInitramfs(options: InitramfsOptions): Promise<Initram
     options.firmwareDirectory,
   );
   for (const [path, data] of firmware.files) add({ path: `lib/firmware/${path}`, mode: 0o644, kind: 'file', data });
-  add({
-    path: `${modules}/modules.dep`,
-    mode: 0o644,
-    kind: 'file',
-    data: Buffer.from(formatModulesDep(index, chosen), 'latin1'),
-  });
-  add({
-    path: `${modules}/modules.alias`,
-    mode: 0o644,
-    kind: 'file',
-    data: Buffer.from(formatModulesAlias(index, chosen), 'latin1'),
-  });
+  const names = new Set(chosen.map(moduleName));
+  const modprobe = modprobeRules(readModprobeFiles(options.rootDirectory))
+    .filter(({ module }) => names.has(module))
+    .flatMap((rule) => busyboxLine(rule) ?? []);
+  const linesWith = (start: RegExp): string => modprobe.map((line) => (start.test(line) ? `${line}\n` : '')).join('');
+  addText('etc/modprobe.d/image.conf', linesWith(/^(options|blacklist) /));
+  addText(`${modules}/modules.dep`, formatModulesDep(index, chosen));
+  // busybox loads all modules that match a device, the last one first. So an alias of modprobe.d chooses the driver.
+  addText(`${modules}/modules.alias`, formatModulesAlias(index, chosen) + linesWith(/^alias /));
   const archive = encodeCpio(entries.values(), options.epoch);
   options.onProgress(`compressing ${Math.round(archive.length / 1e6)} MB`);
   const bytes = await compress(compression, 'whole', archive, options.signal);
@@ -134,6 +137,7 @@ export async function buildInitramfs(options: InitramfsOptions): Promise<Initram
     unpackedBytes: archive.length,
     choice: options.modules,
     lacksFirmware: firmware.lacking,
+    modprobe,
     registersKey: true,
     reportsModules: true,
     usesPeers: program !== undefined,
@@ -166,13 +170,17 @@ async function addBusybox(options: InitramfsOptions, add: (entry: CpioEntry) => 
 }
 
 /**
- * Finds the drivers of wired NICs that DKMS or an installer has added. Their directory does not tell their class, so
- * the kernel functions that they call have to. Such a driver hides the kernel's own of the same name.
+ * Finds the drivers of wired NICs that are in staging, or that DKMS or an installer has added. Their directory does not
+ * tell their class, so the kernel functions that they call have to. An added driver hides the kernel's own of its name.
  */
-async function vendorNicDrivers(options: InitramfsOptions, index: ModuleIndex): Promise<string[]> {
+async function otherNicDrivers(options: InitramfsOptions, index: ModuleIndex): Promise<string[]> {
   if (options.modules === 'all' || !options.modules.includes('ethernet')) return [];
+  const forDevices = new Set(index.aliases.flatMap(([alias, name]) => (/^(pci|usb):/.test(alias) ? [name] : [])));
+  const isStaged = (path: string): boolean =>
+    path.startsWith('kernel/drivers/staging/') && forDevices.has(moduleName(path));
   const candidates = [...index.needs]
-    .filter(([path, needs]) => !path.startsWith('kernel/') && !needs.map(moduleName).includes('cfg80211'))
+    .filter(([path]) => !path.startsWith('kernel/') || isStaged(path))
+    .filter(([, needs]) => !needs.map(moduleName).includes('cfg80211'))
     .map(([path]) => path);
   const modules = await decompressModules(options, candidates);
   return [...modules]

@@ -8,8 +8,8 @@ export interface ModuleIndex {
   /** Paths by module name, normalized to underscores. */
   readonly paths: ReadonlyMap<string, string>;
   readonly builtin: ReadonlySet<string>;
-  /** Optional modules to load first (`softdep … pre:`), by module name. */
-  readonly before: ReadonlyMap<string, readonly string[]>;
+  /** Optional modules that a module needs first (`softdep … pre:`) or loads itself (`weakdep`), by module name. */
+  readonly helpers: ReadonlyMap<string, readonly string[]>;
   /** Aliases in the order of the file: pattern and module name. */
   readonly aliases: readonly (readonly [string, string])[];
 }
@@ -25,11 +25,14 @@ interface ModuleClass {
   readonly required: readonly string[];
 }
 
+/** NIC drivers load these on demand, by the id of their PHY. */
+const phyDrivers = ['kernel/drivers/net/phy', 'kernel/drivers/net/mdio'];
+const usbControllers = 'kernel/drivers/usb/host';
+
 /** Classes that a recipe may list under `modules`. */
 export const moduleClasses = {
-  /** Wired NICs and the PHY drivers they load on demand. */
   ethernet: {
-    directories: ['kernel/drivers/net/ethernet', 'kernel/drivers/net/phy', 'kernel/drivers/net/mdio'],
+    directories: ['kernel/drivers/net/ethernet', ...phyDrivers],
     optional: [],
     required: ['af_packet'],
   },
@@ -40,14 +43,14 @@ export const moduleClasses = {
     required: [],
   },
   'usb-ethernet': {
-    directories: ['kernel/drivers/net/usb'],
-    optional: ['xhci_pci', 'ehci_pci', 'ohci_pci', 'uhci_hcd'],
+    directories: ['kernel/drivers/net/usb', usbControllers, ...phyDrivers],
+    optional: [],
     required: [],
   },
   /** Keyboards, for the shell on the console. */
   keyboard: {
-    directories: [],
-    optional: ['i8042', 'atkbd', 'hid_generic', 'usbhid', 'xhci_pci', 'ehci_pci', 'ohci_pci', 'uhci_hcd'],
+    directories: [usbControllers],
+    optional: ['i8042', 'atkbd', 'hid_generic', 'usbhid'],
     required: [],
   },
   nfs: { directories: [], optional: [], required: ['nfs', 'nfsv3', 'sunrpc'] },
@@ -90,13 +93,12 @@ export function moduleName(path: string): string {
     .replaceAll('-', '_');
 }
 
-/**
- * Reads modules.dep, modules.builtin, modules.softdep and modules.alias. Unknown lines are ignored, as modprobe does.
- */
+/** Reads the tables modules.dep, modules.builtin and so on. Unknown lines are ignored, as modprobe does. */
 export function readModuleIndex(files: {
   readonly dep: string;
   readonly builtin: string;
   readonly softdep: string;
+  readonly weakdep?: string | undefined;
   readonly alias: string;
 }): ModuleIndex {
   const needs = new Map<string, readonly string[]>();
@@ -104,12 +106,17 @@ export function readModuleIndex(files: {
     const colon = line.indexOf(':');
     if (colon > 0) needs.set(line.slice(0, colon), splitWords(line.slice(colon + 1)));
   }
-  const before = new Map<string, readonly string[]>();
+  const helpers = new Map<string, readonly string[]>();
+  const addHelpers = (name: string, names: readonly string[]): void => {
+    helpers.set(moduleName(name), [...(helpers.get(moduleName(name)) ?? []), ...names.map(moduleName)]);
+  };
+  for (const [keyword, name, ...rest] of (files.weakdep ?? '').split('\n').map(splitWords))
+    if (keyword === 'weakdep' && name !== undefined) addHelpers(name, rest);
   for (const [keyword, name, ...rest] of files.softdep.split('\n').map(splitWords)) {
     if (keyword !== 'softdep' || name === undefined || !rest.includes('pre:')) continue;
     const post = rest.indexOf('post:');
     const pre = rest.slice(rest.indexOf('pre:') + 1, post > rest.indexOf('pre:') ? post : undefined);
-    before.set(moduleName(name), [...(before.get(moduleName(name)) ?? []), ...pre.map(moduleName)]);
+    addHelpers(name, pre);
   }
   const aliases: (readonly [string, string])[] = [];
   for (const [keyword, pattern, name] of files.alias.split('\n').map(splitWords)) {
@@ -124,7 +131,7 @@ export function readModuleIndex(files: {
         .filter((line) => line !== '')
         .map(moduleName),
     ),
-    before,
+    helpers,
     aliases,
   };
 }
@@ -163,7 +170,7 @@ export function selectModules(index: ModuleIndex, choice: ModuleChoice, extraPat
     if (chosen.has(path)) continue;
     chosen.add(path);
     worklist.push(...(index.needs.get(path) ?? []));
-    for (const name of index.before.get(moduleName(path)) ?? []) worklist.push(...providersOf(index, name));
+    for (const name of index.helpers.get(moduleName(path)) ?? []) worklist.push(...providersOf(index, name));
   }
   return [...chosen].sort();
 }

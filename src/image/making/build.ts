@@ -217,6 +217,7 @@ async function makeBootFiles(
     moduleFile: (path) => join(modulesDirectory, release, path),
     release,
     config: configFile === undefined ? undefined : parseKernelConfig(readFileSync(configFile, 'latin1')),
+    rootDirectory: join(building, 'root'),
     firmwareDirectory: join(building, 'root/usr/lib/firmware'),
     modules: recipe.modules,
     busybox: busyboxIn(aside),

@@ -2,11 +2,12 @@
 // kernel and initramfs.
 import type { KeyObject } from 'node:crypto';
 import { copyFileSync, cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
 import { buildInitramfs, extractBusybox } from '../boot/initramfs.ts';
 import { readKernelConfig } from '../boot/kernel-config.ts';
 import { writeNetBootImage } from '../boot/loader-packages.ts';
+import { isModprobeDirectory } from '../boot/modprobe-config.ts';
 import { chooseKernel, isKernelPath, moduleFiles, releaseInKernel } from '../boot/root-kernel.ts';
 import { pathChanges } from '../difference.ts';
 import { formatMtree, type ManifestEntry, parseMtree } from '../formats/mtree.ts';
@@ -142,14 +143,16 @@ function hasNewKernel(before: readonly ManifestEntry[], after: readonly Manifest
   return pathChanges(before, after).some(({ path, change }) => change !== 'removed' && isKernelPath(path));
 }
 
-/** Returns true if modules or firmware changed. A busybox root has modules only in its initramfs. */
+/** Returns true if modules, their firmware or modprobe.d changed. A busybox root has modules only in its initramfs. */
 function hasNewModules(release: string, before: readonly ManifestEntry[], after: readonly ManifestEntry[]): boolean {
   const changes = pathChanges(before, after);
   const hasNew = (directory: string): boolean =>
     changes.some(({ path }) => [`usr/lib/${directory}/`, `lib/${directory}/`].some((top) => path.startsWith(top)));
+  const hasNewOptions = changes.some(({ path }) => isModprobeDirectory(dirname(path)));
   return (
     hasNew(`modules/${release}`) ||
-    (hasNew('firmware') && after.some(({ path }) => path.endsWith(`lib/modules/${release}/modules.dep`)))
+    ((hasNew('firmware') || hasNewOptions) &&
+      after.some(({ path }) => path.endsWith(`lib/modules/${release}/modules.dep`)))
   );
 }
 
@@ -190,6 +193,7 @@ export async function updateBootFiles(
     moduleFile: moduleFiles(files, root, modules),
     release,
     config: readKernelConfig(files, root, release),
+    rootDirectory: root,
     firmwareDirectory: join(root, modules, '../../firmware'),
     modules: manifest.initramfs.choice ?? loadRecipe('debian-13').modules,
     busybox,

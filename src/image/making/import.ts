@@ -151,6 +151,7 @@ async function makeBootFiles(
     moduleFile: moduleFiles(files, join(building, 'root'), modules),
     release,
     config: readKernelConfig(files, join(building, 'root'), release),
+    rootDirectory: join(building, 'root'),
     firmwareDirectory: join(building, 'root', modules, '../../firmware'),
     modules: loadRecipe('debian-13').modules,
     busybox,

@@ -33,12 +33,14 @@ describe('module firmware', () => {
     ['as it is named', ['bnx2/a.fw', 'bnx2/other.fw'], ['bnx2/a.fw']],
     ['packed, as the kernel reads it', ['packed-1.bin', 'packed-2.bin'], ['packed-1.bin.xz', 'packed-2.bin.zst']],
     ['by a pattern', ['bnx2/*.fw', 'p*.?in'], ['bnx2/a.fw', 'bnx2/b.fw', 'packed-1.bin.xz', 'packed-2.bin.zst']],
+    ["from a vendor's update", ['ice.pkg'], ['6.12.1/ice.pkg', 'updates/ice.pkg']],
     ['by a pattern in its own directory only', ['b*.fw'], []],
     ['through a link within it', ['link.fw'], ['link.fw']],
     ['never from outside of the root', ['out.fw', 'gone.fw', '../secret'], []],
   ])('is included %s', (_what, names, paths) => {
     for (const path of ['bnx2/a.fw', 'bnx2/b.fw', 'packed-1.bin.xz', 'packed-2.bin.zst'])
       write(`lib/firmware/${path}`, path);
+    for (const directory of ['updates', '6.12.1', 'other']) write(`lib/firmware/${directory}/ice.pkg`, '');
     write('lib/secret', "the server's own");
     for (const [name, target] of [
       ['link', 'bnx2/a.fw'],
@@ -58,16 +60,17 @@ describe('module firmware', () => {
     expect(findFirmware(new Map([['bnx2', module('a.fw')]]), join(top, 'lib/firmware')).files.size).toBe(0);
   });
 
-  test('is reported missing if a NIC requires it and no version exists', () => {
+  test('is reported missing if a module names some and no version exists', () => {
     write('lib/firmware/bnx2x/old.fw', 'x');
     const modules = new Map([
       ['qed', module('qed/values.bin')],
       ['bnx2x', module('bnx2x/new.fw', 'bnx2x/old.fw')],
-      ['r8169', module('rtl_nic/rtl8168h-2.fw')],
+      ['ice', module('intel/ice/ddp/ice.pkg')],
+      ['e1000', module()],
       ['bnx2', module('bnx2/a.fw')],
     ]);
-    expect(findFirmware(modules, join(top, 'lib/firmware')).lacking).toEqual(['bnx2', 'qed']);
-    expect(findFirmware(modules, join(top, 'nowhere')).lacking).toEqual(['bnx2', 'bnx2x', 'qed']);
+    expect(findFirmware(modules, join(top, 'lib/firmware')).lacking).toEqual(['bnx2', 'ice', 'qed']);
+    expect(findFirmware(modules, join(top, 'nowhere')).lacking).toEqual(['bnx2', 'bnx2x', 'ice', 'qed']);
   });
 });
 
@@ -78,6 +81,7 @@ function initramfsOptions(): InitramfsOptions {
     moduleFile: (path) => join(top, 'modules', path),
     release: '6.12.1',
     config: undefined,
+    rootDirectory: top,
     firmwareDirectory: join(top, 'firmware'),
     modules: 'all',
     busybox: busybox ?? '',
@@ -102,6 +106,31 @@ test.skipIf(busybox === undefined)(
     expect(execFileSync('zstd', ['-dcq'], { input: bytes, maxBuffer: 1e8 }).toString('latin1')).toMatch(
       /lib\/firmware\/bnx2\/a\.fw\0+what the card runs/,
     );
+  },
+);
+
+test.skipIf(busybox === undefined)(
+  "an initramfs has the wired drivers in staging with their helpers, and the root's modprobe.d for them",
+  async () => {
+    const staging = ['qlge', 'wifi', 'library'].map((name) => `kernel/drivers/staging/${name}.ko`);
+    for (const path of [...staging, 'kernel/helper.ko']) write(`modules/${path}`, 'alloc_etherdev_mqs\0');
+    write('modules/kernel/cfg80211.ko', '');
+    const tables = {
+      dep: `${staging[0]}:\n${staging[1]}: kernel/cfg80211.ko\n${staging[2]}:\nkernel/helper.ko:\nkernel/cfg80211.ko:\n`,
+      alias: 'alias pci:v1* qlge\nalias usb:v1* wifi\n',
+      weakdep: 'weakdep qlge helper\n',
+      builtin: 'kernel/af_packet.ko\n',
+    };
+    for (const [name, text] of Object.entries(tables)) write(`modules/modules.${name}`, text);
+    write('usr/lib/modprobe.d/a.conf', 'options qlge hidden=1\n');
+    write('usr/lib/modprobe.d/b.conf', 'blacklist helper\nblacklist wifi\n');
+    write('etc/modprobe.d/a.conf', 'options qlge debug=1\nalias pci:v2* qlge\ninstall qlge /opt/load\n');
+    write('initramfs', (await buildInitramfs({ ...initramfsOptions(), modules: ['ethernet'] })).bytes);
+    const archive = await unpackInitramfs(join(top, 'initramfs'));
+    const text = (path: string): string => String(cpioFile(archive, path));
+    expect(text('lib/modules/6.12.1/modules.dep')).toBe(`${staging[0]}:\nkernel/helper.ko:\n`);
+    expect(text('etc/modprobe.d/image.conf')).toBe('options qlge debug=1\nblacklist helper\n');
+    expect(text('lib/modules/6.12.1/modules.alias')).toBe('alias pci:v1* qlge\nalias pci:v2* qlge\n');
   },
 );
 

@@ -69,6 +69,7 @@ describe.skipIf(busybox === undefined)('an initramfs', () => {
       moduleFile: (path) => join(top, 'modules', path),
       release: '1',
       config: parseKernelConfig(config),
+      rootDirectory: top,
       firmwareDirectory: join(top, 'firmware'),
       modules: 'all',
       busybox: busybox ?? '',

@@ -138,6 +138,7 @@ describe('a root on the disk', () => {
         moduleFile: moduleFiles(entries, join(top, 'root'), modules),
         release: '2',
         config: new Map([['RD_ZSTD', 'y']]),
+        rootDirectory: top,
         firmwareDirectory: join(top, 'none'),
         modules: 'all',
         busybox: busybox ?? '',

@@ -17,6 +17,7 @@ import { factFields } from '../../entry.ts';
 import { maxNodeId } from '../../map/map.ts';
 import { memberStates } from '../../members.ts';
 import { nodeId } from '../job-spec.ts';
+import { maxLackingDevices, readLackingDevice } from './devices.ts';
 import { readFacts, readHardware } from './facts.ts';
 import { readReportedJob } from './jobs.ts';
 
@@ -105,6 +106,7 @@ export const readReport = objectSchema({
   failedUnits: optional(listOf(maxFailedUnits, textMatching(unitNamePattern))),
   /** For the batch queue: the first mount points of farm.yaml at which nothing is mounted. */
   missingMounts: optional(listOf(maxMissingMounts, textMatching(mountPointPattern))),
+  lackingDevices: optional(listOf(maxLackingDevices, inner(readLackingDevice))),
   /** True once the agent can run jobs. */
   takesJobs: optional(flag),
   /** True if it runs jobs, but no self-contained ones, and makes no checkpoints. */
