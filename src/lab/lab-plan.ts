@@ -5,8 +5,17 @@ import type { Ipv4, Mac } from '../base/addresses.ts';
 import { parseIpv4, parseMac } from '../base/addresses.ts';
 import { FarmError } from '../base/errors.ts';
 
-/** NICs with an iPXE option ROM for BIOS and UEFI, representing an old and a new PC. */
-export const nicModels = ['e1000', 'virtio-net-pci'] as const;
+/** The NICs for which QEMU has an iPXE option ROM, for BIOS and UEFI. */
+export const nicModels = [
+  'e1000',
+  'e1000e',
+  'i82559er',
+  'ne2k_pci',
+  'pcnet',
+  'rtl8139',
+  'virtio-net-pci',
+  'vmxnet3',
+] as const;
 export type NicModel = (typeof nicModels)[number];
 
 /** `uefi` is stock EDK2, which tries PXE first; `uefi-http` disables PXE to reach HTTP boot immediately. */
@@ -24,6 +33,10 @@ export interface MachineOptions {
   readonly mac: Mac;
   /** Adds a NIC for each address, on the same switch. They do not boot. */
   readonly otherMacs?: readonly Mac[] | undefined;
+  /** Makes those NICs USB adapters. */
+  readonly othersOnUsb?: boolean | undefined;
+  /** The hardware clock at power-on, such as `2006-06-17T16:01:21`. Default: the time in UTC. */
+  readonly rtc?: string | undefined;
   /** Adds a disk for each of these raw files. The first is /dev/disk/by-id/virtio-lab1. */
   readonly disks?: readonly string[] | undefined;
   /** Memory in MiB; 512 by default. */
@@ -68,6 +81,8 @@ export const machineSchema = z.object({
   name: z.string(),
   mac: macSchema,
   otherMacs: z.array(macSchema).readonly().optional(),
+  othersOnUsb: z.boolean().optional(),
+  rtc: z.string().optional(),
   disks: z.array(z.string()).readonly().optional(),
   memoryMiB: z.number(),
   cpus: z.number(),
@@ -110,7 +125,8 @@ const minMemoryMiB = { bios: 64, uefi: 192, 'uefi-http': 192 } as const;
 
 function nicDefaults({ firmware, card: nic }: MachineOptions): { readonly card: NicModel; readonly rom: Rom } {
   if (firmware === 'bios') return { card: nic ?? 'e1000', rom: 'card' };
-  return nic === 'e1000' ? { card: nic, rom: 'card' } : { card: 'virtio-net-pci', rom: 'none' };
+  const card = nic ?? 'virtio-net-pci';
+  return { card, rom: card === 'virtio-net-pci' ? 'none' : 'card' };
 }
 
 /** Applies defaults. Throws `FarmError` `lab.machine` for an invalid name, address or size. */

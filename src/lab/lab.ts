@@ -35,8 +35,8 @@ import { ovmfVariables } from './qemu.ts';
 import { controlSocket, machineSockets, makeSocketDirectory, removeSocketDirectory } from './socket-paths.ts';
 import { copyTpmState, requireSwtpm } from './tpm.ts';
 
-/** Kernel arguments for the machines of a lab (kernel-parameters). */
-export const labKernelArgs: string = [
+/** Kernel arguments that any emulated machine needs (kernel-parameters). */
+export const emulationKernelArgs: string = [
   'console=ttyS0,115200',
   // On a busy host the guest misses timer ticks, and Linux would consider the timer broken.
   'no_timer_check',
@@ -47,6 +47,11 @@ export const labKernelArgs: string = [
   'cryptomgr.notests mitigations=off init_on_alloc=0 rodata=off lsm=landlock,lockdown,yama,apparmor',
   // Programs start 25% faster in QEMU without address randomization.
   'norandmaps',
+].join(' ');
+
+/** Kernel arguments for the machines of a lab. */
+export const labKernelArgs: string = [
+  emulationKernelArgs,
   // The deferred units are for real hardware and cost ten CPU seconds per machine.
   'systemd.mask=farm-later.timer systemd.show_status=error',
 ].join(' ');

@@ -25,7 +25,16 @@ const romDirectories = [
   '/usr/share/ipxe',
   '/usr/local/share/qemu',
 ];
-const roms: Readonly<Record<NicModel, string>> = { e1000: 'efi-e1000.rom', 'virtio-net-pci': 'efi-virtio.rom' };
+const roms: Readonly<Record<NicModel, string>> = {
+  e1000: 'efi-e1000.rom',
+  e1000e: 'efi-e1000e.rom',
+  i82559er: 'efi-eepro100.rom',
+  ne2k_pci: 'efi-ne2k_pci.rom',
+  pcnet: 'efi-pcnet.rom',
+  rtl8139: 'efi-rtl8139.rom',
+  'virtio-net-pci': 'efi-virtio.rom',
+  vmxnet3: 'efi-vmxnet3.rom',
+};
 
 async function requireTun(): Promise<void> {
   try {

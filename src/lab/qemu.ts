@@ -49,6 +49,7 @@ export function qemuArguments(machine: MachinePlan, tap: string, paths: QemuPath
     ['-cpu', machine.processor ?? labCpuModel],
     ['-smp', String(machine.cpus)],
     ['-m', String(machine.memoryMiB)],
+    machine.rtc === undefined ? [] : ['-rtc', `base=${escapeOption(machine.rtc)}`],
     ['-nodefaults', '-no-user-config'],
     ['-display', 'none'],
     machine.screen
@@ -102,16 +103,18 @@ function firmware(machine: MachinePlan, paths: QemuPaths): string[][] {
   ];
 }
 
-function otherDevices({ card, otherMacs = [], disks = [] }: MachinePlan, tap: string): string[][] {
+function otherDevices({ card, otherMacs = [], othersOnUsb = false, disks = [] }: MachinePlan, tap: string): string[][] {
+  const controller = othersOnUsb ? [['-device', 'qemu-xhci,id=nics']] : [];
+  const model = othersOnUsb ? 'usb-net,bus=nics.0' : card;
   const nics = otherMacs.flatMap((mac, index) => [
     ['-netdev', `tap,id=net${index + 1},ifname=${otherTapName(tap, index)},script=no,downscript=no`],
-    ['-device', `${card},netdev=net${index + 1},mac=${mac},romfile=`],
+    ['-device', `${model},netdev=net${index + 1},mac=${mac}${othersOnUsb ? '' : ',romfile='}`],
   ]);
   const drives = disks.flatMap((file, index) => [
     ['-drive', `if=none,id=disk${index},format=raw,discard=unmap,file=${escapeOption(file)}`],
     ['-device', `virtio-blk-pci,drive=disk${index},serial=lab${index + 1}`],
   ]);
-  return [...nics, ...drives];
+  return [...controller, ...nics, ...drives];
 }
 
 /** A BIOS machine gets the interface of a TPM chip (TIS), a UEFI machine that of a firmware TPM (CRB). */

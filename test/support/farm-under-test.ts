@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { fetchStatus } from '../../src/cli/farm-status.ts';
 import { loadFarm } from '../../src/farm/config/config.ts';
 import type { NodeStatus } from '../../src/farm/machines/status-response.ts';
-import { type Lab, type LabOptions, labKernelArgs, startLab } from '../../src/lab/lab.ts';
+import { emulationKernelArgs, type Lab, type LabOptions, labKernelArgs, startLab } from '../../src/lab/lab.ts';
 import { consoleLog } from '../../src/lab/lab-files.ts';
 import { waitForText } from './wait-for-text.ts';
 
@@ -72,17 +72,20 @@ export function prepareForTests(directory: string, image = 'debian-13'): void {
 }
 
 /** On busy hosts udev can exceed systemd's 90 s to find the serial port, leaving no console login. */
-export const kernelArgs: string = `${labKernelArgs} systemd.default_device_timeout_sec=600`;
+const patientDevices = 'systemd.default_device_timeout_sec=600';
+
+export const kernelArgs: string = `${labKernelArgs} ${patientDevices}`;
 
 /** Returns the built programs that a lab runs. */
 export function programsOf(
   directory: string,
   program = command,
+  args = kernelArgs,
 ): { readonly serve: LabOptions['serve']; readonly supervisor: string } {
   return {
     serve: {
       command: process.execPath,
-      args: [program, '-C', directory, 'serve', '--log-format', 'json', '--kernel-args', kernelArgs],
+      args: [program, '-C', directory, 'serve', '--log-format', 'json', '--kernel-args', args],
     },
     supervisor,
   };
@@ -97,6 +100,7 @@ export async function labOf(
     powerOn,
     tpm = false,
     program,
+    masksNothing = false,
   }: {
     readonly memoryMiB?: number;
     readonly machines?: LabOptions['machines'];
@@ -104,6 +108,8 @@ export async function labOf(
     readonly tpm?: boolean;
     /** Another `farm` to serve with. */
     readonly program?: string;
+    /** Starts the units that a lab leaves out, as a real PC does. */
+    readonly masksNothing?: boolean;
   } = {},
 ): Promise<Lab> {
   const { nodes, networks } = loadFarm(directory);
@@ -118,7 +124,7 @@ export async function labOf(
       nodes.flatMap(({ name, mac }) =>
         mac === undefined ? [] : [{ name, mac, memoryMiB, tpm, firmware: 'bios' as const }],
       ),
-    ...programsOf(directory, program),
+    ...programsOf(directory, program, masksNothing ? `${emulationKernelArgs} ${patientDevices}` : kernelArgs),
     ...(powerOn === undefined ? {} : { powerOn }),
   });
 }

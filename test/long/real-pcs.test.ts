@@ -1,0 +1,101 @@
+// Runs PCs from power-on to shutdown with no unit masked and a wrong hardware clock: each NIC that QEMU can boot from,
+// with BIOS and UEFI. To run one: npm run test:long -- real-pcs -t 'uefi e1000e:'
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { mac } from '../../src/base/addresses.ts';
+import type { Lab } from '../../src/lab/lab.ts';
+import { type NicModel, nicModels } from '../../src/lab/lab-plan.ts';
+import { command, farm, labOf, makeFarm, onConsole, waitForNodes } from '../support/farm-under-test.ts';
+import { bootCompletely, setProfile, shutDownCleanly, stepSeconds } from './real-pcs/checks.ts';
+
+const drivers: Readonly<Record<NicModel, string>> = {
+  e1000: 'e1000',
+  e1000e: 'e1000e',
+  i82559er: 'e100',
+  ne2k_pci: 'ne2k-pci',
+  pcnet: 'pcnet32',
+  rtl8139: '8139cp',
+  'virtio-net-pci': 'virtio_net',
+  vmxnet3: 'vmxnet3',
+};
+
+/** A dead battery, and a clock that is years ahead. Each NIC gets both. */
+const wrongYears = [2009, new Date().getUTCFullYear() + 7];
+
+const pcs = (['bios', 'uefi'] as const).flatMap((firmware, row) =>
+  nicModels.map((card, column) => {
+    const id = `${row}:0${column}`;
+    return {
+      name: `n${row * nicModels.length + column + 1}`,
+      mac: mac(`52:54:00:74:0${id}`),
+      firmware,
+      card,
+      rtc: `${wrongYears[(row + column) % 2]}-03-04T05:06:07`,
+      otherMacs: [mac(`52:54:00:74:1${id}`)],
+      othersOnUsb: true,
+    };
+  }),
+);
+
+let directory: string;
+let lab: Lab;
+
+beforeAll(async () => {
+  directory = makeFarm('real-pcs-test');
+  for (const pc of pcs) farm(directory, 'add-node', pc.mac);
+  // Under iPXE, QEMU's 82559 stops receiving for good after a burst of TCP. These loaders ask for each block.
+  for (const { name, firmware } of pcs.filter(({ card }) => card === 'i82559er'))
+    farm(directory, 'node', 'set', name, `loader=${firmware === 'bios' ? 'pxelinux' : 'grub'}`);
+  setProfile(directory, { shared: ['/home'] });
+  mkdirSync(join(directory, 'overlays/root/etc/modprobe.d'), { recursive: true });
+  writeFileSync(join(directory, 'overlays/root/etc/modprobe.d/site.conf'), 'options usbcore autosuspend=74\n');
+  lab = await labOf(directory, { machines: pcs, powerOn: false, masksNothing: true });
+}, 1_800_000);
+
+afterAll(() => lab?.down());
+
+for (const { name, firmware, card, rtc } of pcs) {
+  it(`${firmware} ${card}: boots, sets its time, reports its devices and shuts down`, async ({ onTestFinished }) => {
+    onTestFinished(async () => void (await lab.power(name, 'off')));
+    const run = (line: string): Promise<string> => onConsole(lab, name, line, stepSeconds);
+    await bootCompletely(lab, directory, name);
+
+    // udev has renamed neither the boot NIC nor the one on USB.
+    const nic = '/sys/class/net/$FARM_INTERFACE';
+    expect(await run(`. /run/farm/boot.env; basename $(readlink ${nic}/device/driver)`)).toBe(drivers[card]);
+    const linkFiles = 'for nic in /sys/class/net/*/device; do udevadm info -q property $(dirname $nic); done';
+    const properties = await run(`${linkFiles} | grep -E '^(INTERFACE|ID_NET_LINK_FILE)='`);
+    expect(properties).toMatch(/^(INTERFACE=(eth|usb)\d\nID_NET_LINK_FILE=\S+\/99-farm\.link\n?){2}$/);
+    expect(await run('cat /sys/module/usbcore/parameters/autosuspend')).toBe('74');
+
+    await run('until [ -e /run/systemd/timesync/synchronized ]; do sleep 2; done');
+    const asked = Date.now();
+    const [seconds, rtcDate] = (await run('date +%s; cat /sys/class/rtc/rtc0/date')).split('\n');
+    const answered = Date.now();
+    expect(Number(seconds) * 1000).toBeGreaterThan(asked - 5000);
+    expect(Number(seconds) * 1000).toBeLessThan(answered + 5000);
+    expect(rtcDate).toBe(rtc.slice(0, 10));
+
+    // The agent has survived the step of the clock. Of these NICs, only the 82559 asks for firmware.
+    const lacking = card === 'i82559er' ? [{ kind: 'network', id: '8086:1209', firmware: 'e100/d101s_ucode.bin' }] : [];
+    const [node] = await waitForNodes(
+      directory,
+      [name],
+      ({ stage, lastSeen = 0, agent }) =>
+        stage === 'up' &&
+        lastSeen > answered &&
+        agent?.takesJobs === true &&
+        (agent.lackingDevices?.length ?? 0) >= lacking.length,
+      stepSeconds,
+    );
+    expect(node?.agent?.lackingDevices ?? []).toEqual(lacking);
+    if (lacking.length > 0) {
+      const doctor = spawnSync(process.execPath, [command, '-C', directory, 'doctor'], { encoding: 'utf8' });
+      expect(doctor.stdout).toContain('add the package firmware-intel-misc to image debian-13');
+    }
+
+    await shutDownCleanly(lab, directory, name);
+  }, 1_800_000);
+}
