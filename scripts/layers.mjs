@@ -16,6 +16,7 @@ const levels = [
   ['protocols/nfs/operations', 'image'],
   ['protocols/nfs/v2', 'protocols/nfs/v3', 'image/root'],
   ['protocols/nfs/mount.ts', 'image/boot', 'image/oci'],
+  ['image/fitting'],
   ['protocols/nfs/server.ts', 'image/making'],
   ['protocols/nlm', 'cluster/messages'],
   ['cluster/link', 'cluster/formats', 'cluster/member-reports.ts', 'power'],

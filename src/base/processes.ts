@@ -1,9 +1,11 @@
 // Runs external programs and returns their output or a clear error.
+
 import { spawn } from 'node:child_process';
 import { accessSync, constants } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { FarmError, systemCode } from './errors.ts';
+import { installCommand } from './installed/packages.ts';
 
 export interface RunOptions {
   readonly cwd?: string;
@@ -36,7 +38,7 @@ const packages: ReadonlyMap<string, string> = new Map([
 
 /** Returns the hint for `program.missing`. */
 export function installHint(command: string): string {
-  return `apt-get install ${packages.get(command) ?? `the package that has ${command}`}`;
+  return installCommand(packages.get(command) ?? `the package that has ${command}`);
 }
 
 /** The error `program.failed`. */

@@ -1,9 +1,11 @@
 // Supervises a Perl helper that holds a resource Node.js cannot open, such as a raw socket. Restarts it with
 // exponential backoff.
+
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { constants } from 'node:os';
 import type { Readable, Writable } from 'node:stream';
 import { errorMessage, FarmError } from './errors.ts';
+import { installCommand } from './installed/packages.ts';
 
 /** Backoff range: recovers quickly from a brief failure, while a lasting one costs a process every 30 s. */
 const minRetryMs = 1_000;
@@ -87,7 +89,7 @@ export class SupervisedChild {
               new FarmError(
                 'program.missing',
                 `perl did not start (${errorMessage(error)})`,
-                'apt-get install perl-base',
+                installCommand('perl-base'),
                 error,
               ),
             );

@@ -1,5 +1,6 @@
 // Builds boot media for machines that cannot network boot: a BIOS floppy and a hybrid CD/USB image. Tools and loaders
 // come from Debian packages, UEFI loaders from the farm's images.
+
 import {
   copyFileSync,
   existsSync,
@@ -14,6 +15,7 @@ import {
 import { basename, dirname, join, resolve } from 'node:path';
 import { FarmError } from '../base/errors.ts';
 import { removeTree } from '../base/files/remove-tree.ts';
+import { canBuildImages, installCommand } from '../base/installed/packages.ts';
 import { run } from '../base/processes.ts';
 import { fullImageMediumMenus, mediaFiles, mediaMenu, mediaScript } from '../boot/media.ts';
 import { unpackInitramfs } from '../image/boot/initramfs-compression.ts';
@@ -73,7 +75,7 @@ export async function makeMedium(
     throw new FarmError(
       'media.programs',
       `a boot medium needs these Debian packages, which are not installed: ${missing.join(', ')}`,
-      `apt-get install ${[...new Set(missing)].join(' ')}`,
+      canBuildImages() ? installCommand(...missing) : 'make the medium on a Debian machine, from a copy of this farm',
     );
   const target = resolve(path);
   const work = mkdtempSync(join(dirname(target), `.${basename(target)}-`));
@@ -192,7 +194,7 @@ async function wholeDisc(farm: Farm, { server }: Network, profile: Profile): Pro
   const { rootName, syslinux, grub } = fullImageMediumMenus({
     server,
     httpPort,
-    kernelArgs,
+    kernelArgs: [...images.kernelArgs(version, 'ram'), ...kernelArgs],
     consoleLogin,
     version,
     root,

@@ -26,6 +26,8 @@ export interface BootSources {
   readonly nicInUse?: NicInUse;
   /** Returns the file that holds the image's whole root; undefined if the image has none. */
   readonly packedRoot?: (image: BootPlan['image']) => PackedRoot | undefined;
+  /** Returns the kernel arguments that the image needs. */
+  readonly imageArgs?: (image: BootPlan['image'], root: 'nfs' | 'ram') => readonly string[];
   readonly parts?: Pick<ImageParts, 'hasPieces' | 'partialName'>;
   /** Returns the modules that the node's initramfs needs, if they are known. */
   readonly modules?: (node: Node) => readonly string[] | undefined;
@@ -57,6 +59,7 @@ export function bootPlan(farm: Farm, node: Node, sources: BootSources): BootPlan
     image,
     kernelArgs: [
       ...(sources.moduleArgs?.(node, `${name}/${version}`) ?? []),
+      ...(sources.imageArgs?.(image, root.kind) ?? []),
       ...profile.kernelArgs.filter((arg) => !(hasConsole && isSerialConsole(arg))),
       ...sources.kernelArgs,
     ],

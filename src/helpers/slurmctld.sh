@@ -1,7 +1,7 @@
 # Runs munged and slurmctld from an image, and exits when either does.
 # This shell is PID 1 of its namespace, so the kernel then kills the rest.
 set -eu
-: "${state_path:?}" "${hosts_file:?}" "${power_on:?}" "${power_off:?}"
+: "${slurm_id:?}" "${state_path:?}" "${hosts_file:?}" "${power_on:?}" "${power_off:?}"
 umask 022
 squashfs=$1 mounts=$2 rendered=$3 munge=$4 accounts=$5 saved=$6 orders=$7 key=$8 name=$9 sssd=${10}
 mount -t tmpfs -o mode=0755 tmpfs "$mounts"
@@ -21,7 +21,10 @@ bind_directory "$orders" /run/orders
 install -m 0400 "$key" root/run/munge.key
 echo "$name" >/proc/sys/kernel/hostname
 ln -sf "slurm/$hosts_file" root/etc/hosts
-sed -i 's/^hosts:.*/hosts: files/' root/etc/nsswitch.conf
+# These run in the image, where the files may be symlinks. Only Debian's packages give Slurm's user this id.
+chroot root sh -c '[ -e /etc/nsswitch.conf ] || cp /usr/etc/nsswitch.conf /etc/'
+chroot root sed -i -E 's/^hosts:.*/hosts: files/; /^(passwd|group):/ { /systemd/! s/ *(#.*)?$/ systemd/ }' /etc/nsswitch.conf
+chroot root sed -i -e "1 i slurm:x:$slurm_id:$slurm_id::/nonexistent:/usr/sbin/nologin" -e '/^slurm:/d' /etc/passwd
 
 # Writes a program for Slurm that queues a power request for farm as a file.
 program() {
@@ -31,7 +34,8 @@ program() {
 }
 program on "$power_on"
 program off "$power_off"
-chroot root chown -R slurm:slurm "$state_path" /run/orders
+chroot root chown -R "$slurm_id:$slurm_id" "$state_path" /run/orders
+chroot root mkdir -p /var/lib/munge /var/log/munge
 chroot root chown root:root /run/munge /var/lib/munge /var/log/munge
 rm -f "$munge"/munge.socket.2*
 

@@ -21,6 +21,8 @@ export interface ImageManifest {
   /** Upper bound on all timestamps in the image, in seconds since 1970. */
   readonly epoch: number;
   readonly kernel: { readonly release: string; readonly package: string; readonly packageVersion: string };
+  /** Kernel arguments that its nodes need, by their kind of root. Absent if they need none. */
+  readonly kernelArgs?: Readonly<Record<'nfs' | 'ram', readonly string[]>> | undefined;
   /** The container image that was imported, with its digest. */
   readonly origin?: string | undefined;
   /** Every other file of the image, by path; the version is computed from them. */

@@ -8,6 +8,7 @@ import { resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { errorMessage, FarmError } from '../base/errors.ts';
+import { installCommand } from '../base/installed/packages.ts';
 import type { RunOptions } from '../base/processes.ts';
 import { run } from '../base/processes.ts';
 import {
@@ -248,7 +249,7 @@ function copyVariables(machine: string, saved: string | undefined, directory: st
     throw new FarmError(
       'lab.firmware',
       `the UEFI firmware cannot be copied: ${errorMessage(error)}`,
-      'apt-get install ovmf',
+      installCommand('ovmf'),
       error,
     );
   }

@@ -1,9 +1,11 @@
 // Creates and enters a lab's namespaces (unshare(1), nsenter(1)). A lab is isolated from the host network and dies with
 // its first process.
+
 import { existsSync, readlinkSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorMessage, FarmError, hasCode } from '../base/errors.ts';
+import { installCommand } from '../base/installed/packages.ts';
 import { isInstalled, run } from '../base/processes.ts';
 import type { NicModel } from './lab-plan.ts';
 
@@ -78,7 +80,7 @@ export async function requireNamespaces(nics: readonly NicModel[]): Promise<read
     throw new FarmError(
       'lab.programs',
       `the lab needs ${missing.join(', ')}, which this machine lacks`,
-      `apt-get install ${[...packages].join(' ')}`,
+      installCommand(...packages),
     );
   }
   await requireTun();

@@ -1,8 +1,10 @@
 // Runs swtpm(8), the TPM 2.0 of one lab machine, for as long as that machine is on.
+
 import { spawn } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync } from 'node:fs';
 import { Duplex } from 'node:stream';
 import { FarmError } from '../base/errors.ts';
+import { installCommand } from '../base/installed/packages.ts';
 import { isInstalled } from '../base/processes.ts';
 import { tpmDirectory } from './lab-files.ts';
 import { lineSplitter } from './line-splitter.ts';
@@ -20,7 +22,7 @@ export interface Tpm {
 /** Throws `FarmError` `lab.programs`. */
 export function requireSwtpm(): void {
   if (isInstalled('swtpm')) return;
-  throw new FarmError('lab.programs', 'a lab with TPMs needs swtpm, which is not installed', 'apt-get install swtpm');
+  throw new FarmError('lab.programs', 'a lab with TPMs needs swtpm, which is not installed', installCommand('swtpm'));
 }
 
 /** Copies a machine's TPM between a lab and a saved lab. It has no state until the machine was first switched on. */

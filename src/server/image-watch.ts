@@ -1,7 +1,9 @@
 // Monitors the nodes' images and logs each missing or damaged one once, as well as changes of their accounts' ids.
+
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorMessage } from '../base/errors.ts';
+import { makeImageCommand } from '../base/installed/packages.ts';
 import type { Log } from '../base/log.ts';
 import { imagesDirectory } from '../farm/config/directory.ts';
 import { nextVersions, nodeIdChangeFindings } from '../farm/explain/id-changes.ts';
@@ -84,7 +86,7 @@ export class ImageWatch {
     const inMemory = imagesOf(nodes.filter(({ profile }) => profile.root === 'ram'));
     for (const image of imagesOf(nodes).filter((name) => !faults.damaged.some((each) => each.image === name))) {
       const version = images.current(image);
-      const remedy = `farm image build ${image}`;
+      const remedy = makeImageCommand(image);
       if (version === undefined && isUnreported(image)) log('warn', 'image.missing', { image, remedy });
       const lacksRoot = version !== undefined && inMemory.includes(image) && images.packedRoot(version) === undefined;
       if (lacksRoot && isUnreported(version)) log('warn', 'image.no-ram-root', { image, version, remedy });

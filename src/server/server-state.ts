@@ -80,6 +80,7 @@ export class ServerState {
       ordered: ({ name }) => action ?? actions.current(name, options.clock.now()),
       failedBoots: (one) => bootTracker.failedBoots(one),
       nicInUse: (one) => bootTracker.nicInUse(one),
+      imageArgs: ({ name, version }, root) => images.kernelArgs(`${name}/${version}`, root),
       packedRoot: ({ name, version }) => images.packedRoot(`${name}/${version}`),
       parts: this.imageParts,
       moduleArgs: (one, version) => this.moduleOptions.of(farm, overlay, one, version).kernelArgs,

@@ -54,6 +54,7 @@ afterAll(async () => {
 describe('a container image', () => {
   it('is imported without warnings', () => {
     expect(importOutput).not.toContain('note:');
+    expect(importOutput.match(/^\S.*?(?= +(no|partly) )/gm)).toEqual(['Slurm']);
     expect(importOutput).toMatch(/image container [0-9a-f]{12}, kernel 6\.\S+-amd64/);
   });
 

@@ -29,7 +29,7 @@ const reviewed: Readonly<Record<string, Readonly<Record<string, number>>>> = {
     'src/image/boot/initramfs-compression.ts': 1,
     'src/image/boot/initramfs.ts': 1,
     'src/image/making/build.ts': 3,
-    'src/image/making/import.ts': 1,
+    'src/image/making/import.ts': 2,
     'src/image/making/snapshot.ts': 1,
     'src/image/oci/unpack-container.ts': 1,
     'src/image/publish.ts': 4,
@@ -75,6 +75,7 @@ const reviewed: Readonly<Record<string, Readonly<Record<string, number>>>> = {
     'src/features/backup/destination.ts': 1,
     'src/features/backup/holes.ts': 1,
     'src/features/backup/password.ts': 1,
+    'src/image/fitting/kit.ts': 1,
     'templates/root/usr/bin/farm-disk': 1,
   },
 };

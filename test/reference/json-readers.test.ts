@@ -13,6 +13,7 @@ const parsers = {
   'farm/machines/action-commands.ts': 'a schema',
   'farm/machines/action-store.ts': 'a schema',
   'image/boot/initramfs-parts.ts': 'a schema',
+  'image/fitting/kit.ts': 'a schema',
   'image/manifest.ts': 'isManifest',
   'image/oci/challenge.ts': 'readToken looks at the type of the one field that it takes',
   'image/oci/credentials.ts': 'an unknown value, of which each field that is taken is looked at',

@@ -1,5 +1,6 @@
 // Opens UDP sockets, optionally bound to one interface (SO_BINDTODEVICE, socket(7)). node:dgram cannot set that option,
 // so a Perl child sets it on the inherited descriptor. Debian always has perl-base.
+
 import { spawn } from 'node:child_process';
 import { type BindOptions, createSocket, type Socket } from 'node:dgram';
 import { constants } from 'node:os';
@@ -7,6 +8,7 @@ import bindDevice from '../../helpers/udp-bind-device.pl' with { type: 'text' };
 import probePort from '../../helpers/udp-probe-port.pl' with { type: 'text' };
 import type { Ipv4 } from '../addresses.ts';
 import { errorMessage, FarmError, systemCode } from '../errors.ts';
+import { installCommand } from '../installed/packages.ts';
 import { perlProgram } from '../perl.ts';
 import { bindError } from './bind-error.ts';
 import { interfaceNameError } from './interface-name.ts';
@@ -117,7 +119,7 @@ async function runPerlHelper(
         new FarmError(
           'interface.bind',
           `cannot bind a socket to ${name}: perl did not start (${errorMessage(error)})`,
-          'apt-get install perl-base',
+          installCommand('perl-base'),
           error,
         ),
       );

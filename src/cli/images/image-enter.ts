@@ -88,7 +88,7 @@ async function enter(farm: string, reference: string, argv: readonly string[], o
       close,
     );
     progress.close();
-    for (const { says, remedy } of findNfsLimitations(image, sealed.losingCapabilities, undefined))
+    for (const { says, remedy } of findNfsLimitations(image, sealed.losingCapabilities))
       printNote(`note: ${says}\n${remedy}`);
     printNote(
       sealed.version === version

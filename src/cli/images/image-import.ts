@@ -1,18 +1,13 @@
 // farm image import: creates an image from a root directory, tar archive or container image.
 
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { Command, Option } from 'commander';
 import { FarmError } from '../../base/errors.ts';
 import { imagesDirectory } from '../../farm/config/directory.ts';
 import { imageSecretFindings } from '../../farm/explain/image-secrets.ts';
-import {
-  findVersion,
-  manifestOf,
-  newImageName,
-  type StoredVersion,
-  storedImages,
-} from '../../farm/images/stored-images.ts';
+import { findVersion, manifestOf, newImageName, storedImages } from '../../farm/images/stored-images.ts';
+import type { KernelDonor } from '../../image/boot/kernel-from.ts';
+import type { ReportRow } from '../../image/fitting/report.ts';
 import { importImage } from '../../image/making/import.ts';
 import { resolveImportSource } from '../../image/oci/import-source.ts';
 import { parsePlatform } from '../../image/oci/select.ts';
@@ -23,6 +18,7 @@ import { currentVersion, followIds } from '../id-warnings.ts';
 import { openInterrupts } from '../interrupts.ts';
 import { farmDirectory } from '../options.ts';
 import { openProgress } from '../progress.ts';
+import { table } from '../text.ts';
 
 interface ImportOptions {
   readonly kernel?: string;
@@ -32,7 +28,8 @@ interface ImportOptions {
   readonly insecure: boolean;
   readonly maxSize: string;
   readonly loaders?: string;
-  readonly busybox: string;
+  readonly busybox?: string;
+  readonly kit?: string;
 }
 
 export function imageImport(): Command {
@@ -56,24 +53,24 @@ export function imageImport(): Command {
     .option('--max-size <GB>', 'maximum unpacked size of an archive or container image', '64')
     .option(
       '--loaders <version>',
-      'use the boot loaders of this image, NAME or NAME/VERSION (default: the --kernel-from image, or the first that has loaders)',
+      'use the boot loaders of this image, NAME or NAME/VERSION (default: those whose shim trusts the kernel)',
     )
-    .option('--busybox <file>', 'statically linked busybox for the initramfs', '/bin/busybox')
+    .option('--kit <file>', 'take loaders, busybox and the runtime from this file of farm image kit')
+    .option(
+      '--busybox <file>',
+      "statically linked busybox for the initramfs (default: the kit's, /bin/busybox or an image's)",
+    )
     .action(async (name: string, source: string, options: ImportOptions, command: Command) =>
       importWithProgress(farmDirectory(command), name, source, options),
     );
 }
 
 async function importWithProgress(farm: string, name: string, source: string, options: ImportOptions): Promise<void> {
-  const { kernel, kernelFrom, loaders, busybox, insecure, tag } = options;
-  const kernelSource = kernelFrom === undefined ? undefined : findVersion(farm, kernelFrom);
-  const from = loaders === undefined ? firstWithLoaders(farm, kernelSource) : findVersion(farm, loaders);
-  if (kernelSource === undefined && !existsSync(busybox))
-    throw new FarmError(
-      'image.busybox',
-      `busybox was not found at ${busybox}`,
-      'apt-get install busybox-static, or name another with --busybox',
-    );
+  const { kernel, kernelFrom, busybox, kit, insecure, tag } = options;
+  const [kernelDonor, loaders] = [kernelFrom, options.loaders].map((reference) => {
+    const found = reference === undefined ? undefined : findVersion(farm, reference);
+    return found && { directory: found.directory, manifest: manifestOf(found) };
+  });
   const about = { platform: parsePlatform(options.platform), tag, maxBytes: parseGigabytes(options.maxSize) };
   const interrupts = openInterrupts(new FarmError('image.interrupted', 'interrupted; nothing has changed'), {
     exitOnSecondSignal: true,
@@ -85,28 +82,13 @@ async function importWithProgress(farm: string, name: string, source: string, op
       imageDirectory: join(imagesDirectory(farm), newImageName(name)),
       name,
       source: await resolveImportSource(source, insecure, about, interrupts.signal),
-      kernel:
-        kernelSource === undefined ? kernel : { directory: kernelSource.directory, manifest: manifestOf(kernelSource) },
-      busybox,
-      loaders: { directory: from.directory, manifest: manifestOf(from) },
+      kernel: kernelDonor ?? kernel,
+      ...{ busybox, loaders, kit },
+      images: currentImages(farm),
       signingKey: readImageKey(join(farm, imageKeyFile)),
       onProgress: progress.show,
       signal: interrupts.signal,
     });
-    for (const { clause } of image.lacks) progress.done(`note: the root has ${clause}`);
-    if (image.lacks.length > 0) {
-      const packages = image.lacks.map((lack) => lack.package).join(' ');
-      progress.done(
-        image.hasApt
-          ? `to add it: farm image exec ${name} -- sh -c 'apt-get update && apt-get install -y ${packages}'`
-          : `to add it, install the equivalent of these Debian packages: ${packages}`,
-      );
-    }
-    if (image.maskedUnits.length > 0) {
-      const units = image.maskedUnits.join(' ');
-      progress.done(`note: the root masks units that nodes need for logins and devices: ${units}`);
-      progress.done(`to start them: farm image exec ${name} -- systemctl unmask ${units}`);
-    }
     const stored = findVersion(farm, `${name}/${image.version}`);
     for (const { says, remedy } of [...image.unkept, ...findIneffectiveFiles(join(stored.directory, 'root'))]) {
       progress.done(`note: ${says}`);
@@ -114,6 +96,7 @@ async function importWithProgress(farm: string, name: string, source: string, op
     }
     for (const { says, remedy } of imageSecretFindings(stored)) console.error(`warning: ${says}\n  ${remedy}`);
     followIds(farm, name, before);
+    progress.done(reportText(image.report));
     progress.done(`image ${name} ${image.version}, kernel ${image.manifest.kernel.release}`);
   } finally {
     progress.close();
@@ -132,18 +115,17 @@ function parseGigabytes(text: string): number {
   );
 }
 
-function firstWithLoaders(farm: string, kernelSource: StoredVersion | undefined): StoredVersion {
-  if (kernelSource !== undefined && existsSync(join(kernelSource.directory, 'loaders'))) return kernelSource;
-  const current = storedImages(farm).flatMap(({ versions, current }) =>
-    versions.filter(({ version }) => version === current),
-  );
-  const found = current.find(
-    ({ directory, manifest }) => manifest !== undefined && existsSync(join(directory, 'loaders')),
-  );
-  if (found !== undefined) return found;
-  throw new FarmError(
-    'image.loader',
-    'there is no image yet to copy boot loaders from',
-    'build one first: farm image build',
-  );
+function currentImages(farm: string): readonly KernelDonor[] {
+  return storedImages(farm)
+    .flatMap(({ versions, current }) => versions.filter(({ version }) => version === current))
+    .flatMap(({ directory, manifest }) => (manifest === undefined ? [] : { directory, manifest }));
+}
+
+/** A remedy has a line of its own, below its cause. */
+function reportText(rows: readonly ReportRow[]): string {
+  const lines = rows.flatMap(({ subject, works, detail, remedy }) => [
+    [subject, works, detail],
+    ...(remedy === undefined ? [] : [['', '', `remedy: ${remedy}`]]),
+  ]);
+  return table([['ON ITS NODES', 'WORKS', ''], ...lines]).trimEnd();
 }

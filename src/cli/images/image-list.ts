@@ -1,6 +1,7 @@
 // farm image list: shows all image versions and the nodes that boot or still need each.
 
 import { Command } from 'commander';
+import { makeImageCommand } from '../../base/installed/packages.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import type { Farm } from '../../farm/config/farm.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
@@ -63,7 +64,7 @@ function describeVersion(
 
 function listText(images: readonly StoredImage[], rows: readonly VersionRow[], farm: Farm, all: boolean): string {
   const lines =
-    rows.length === 0 ? 'No image yet. Build one with: farm image build\n' : table([heading, ...rows.map(row)]);
+    rows.length === 0 ? `No image yet. Build one with: ${makeImageCommand()}\n` : table([heading, ...rows.map(row)]);
   const wanted = new Set(farm.nodes.map(({ profile }) => profile.image));
   const notes = [
     ...images.flatMap(({ name, busy }) =>
@@ -81,7 +82,7 @@ function listText(images: readonly StoredImage[], rows: readonly VersionRow[], f
       .filter((name) => all && rows.length > 0 && !images.some((image) => image.name === name))
       .map(
         (name) =>
-          `${name}: this image is not built, but ${foldNames(bootsNext(farm, name))} would boot it; run: farm image build ${name}`,
+          `${name}: this image is not built, but ${foldNames(bootsNext(farm, name))} would boot it; run: ${makeImageCommand(name)}`,
       ),
   ];
   return `${lines}${notes.length === 0 ? '' : `\n${notes.join('\n')}\n`}`;

@@ -9,6 +9,7 @@ import { imageCopy, imageGc, imageRemove, imageRename, imageRollback, imageUse }
 import { imageDiff, imageVerify } from './image-check.ts';
 import { imageExec, imageShell } from './image-enter.ts';
 import { imageImport } from './image-import.ts';
+import { imageKit } from './image-kit.ts';
 import { imageList } from './image-list.ts';
 import { imageRecipe } from './image-recipe.ts';
 
@@ -31,6 +32,7 @@ export function imageCommand(): Command {
   const subcommands = [
     imageRecipe(),
     imageImport(),
+    imageKit(),
     imageList(),
     imageUse(),
     imageRollback(),

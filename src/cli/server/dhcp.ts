@@ -87,6 +87,7 @@ function explain(
       nicInUse,
       kernelArgs: [],
       ordered: (node) => actionNow(actions.get(identityText(node)) ?? noRequestedActions, Date.now()),
+      imageArgs: ({ name, version }, root) => images.kernelArgs(`${name}/${version}`, root),
       packedRoot: ({ name, version }) => images.packedRoot(`${name}/${version}`),
     });
   const leases = copyLeases(join(stateDirectory(directory), leasesFile), Date.now());

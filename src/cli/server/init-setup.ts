@@ -2,6 +2,7 @@
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { FarmError } from '../../base/errors.ts';
+import { installCommand } from '../../base/installed/packages.ts';
 import { cidrText, type Farm } from '../../farm/config/farm.ts';
 import { assignedAddresses, type LocalInterface } from '../../farm/edit/init-farm.ts';
 import { localNics } from '../../farm/host/local-nics.ts';
@@ -29,7 +30,7 @@ export async function setUpServer(
   const address = { address: network.server, prefix: network.subnet.prefix };
   const findInterface = (): LocalInterface | undefined => localNics(name).find((each) => each.name === name);
   const isSet = (): boolean => findInterface()?.addresses.some((each) => each.address === address.address) === true;
-  const install = missingPackages.length === 0 ? '' : `apt-get install ${missingPackages.join(' ')} && `;
+  const install = missingPackages.length === 0 ? '' : `${installCommand(...missingPackages)} && `;
   const service = `${install}farm unit --install`;
   const found = findInterface();
   if (!isSet()) {

@@ -2,6 +2,7 @@
 
 import { Command } from 'commander';
 import { FarmError } from '../../base/errors.ts';
+import { makeImageCommand } from '../../base/installed/packages.ts';
 import { didYouMean } from '../../base/validation-errors.ts';
 import { shimRisk } from '../../boot/loader-choice.ts';
 import type { Farm } from '../../farm/config/farm.ts';
@@ -129,7 +130,7 @@ function printNextSteps(image: string, remaining: readonly string[]): void {
   const { remedy: install } = programFinding();
   const first = [...(install === undefined ? [] : [install]), ...remaining];
   console.log(
-    `next: farm image build${image === defaultImage ? '' : ` ${image}`}, farm add-node <mac>; both in the farm's directory`,
+    `next: ${makeImageCommand(image === defaultImage ? undefined : image)}, farm add-node <mac>; both in the farm's directory`,
   );
   if (first.length > 0) console.log(`and to serve real PCs:\n${first.map((line) => `  ${line}`).join('\n')}`);
 }

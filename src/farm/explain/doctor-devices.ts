@@ -1,12 +1,13 @@
 // Checks for `farm doctor` that images and templates can provide the nodes' `interfaces`, `mounts` and `disks`.
 
-import { existsSync, lstatSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename } from 'node:path';
 import { isWithin } from '../../base/files/paths.ts';
+import { packageNames } from '../../base/installed/packages.ts';
+import { hasProgram, networkServiceOf, packageManagerOf } from '../../image/fitting/traits.ts';
 import { bootBond } from '../config/devices/interfaces.ts';
 import type { Farm, Profile } from '../config/farm.ts';
+import { Images } from '../images/images.ts';
 import { type FarmOverlay, isOwnFile } from '../published/farm-overlay.ts';
-import { currentRoot } from '../published/file-owners.ts';
 import { unresolvedMounts } from '../published/unresolved-mounts.ts';
 import type { Finding } from './finding.ts';
 import { imagesLacking } from './images-lacking.ts';
@@ -29,9 +30,10 @@ const templatesByKey = { interfaces: /^etc\/hosts(\.hbs)?$/, mounts: /^etc\/fsta
 export function deviceFindings(farm: Farm, overlay: FarmOverlay): readonly Finding[] {
   const profiles = [...new Set(farm.nodes.map(({ profile }) => profile))];
   const withoutBond = imagesLacking(farm, 'makesBond');
+  const images = new Images(farm.directory, []);
   const warnings = [
     ...profiles.flatMap((profile) => [
-      ...missingPrograms(farm, profile),
+      ...missingPrograms(images, profile),
       ...bondWarnings(profile, withoutBond),
       ...quotaWarnings(farm, profile),
     ]),
@@ -41,26 +43,26 @@ export function deviceFindings(farm: Farm, overlay: FarmOverlay): readonly Findi
   return [...new Map(warnings.map((each) => [each.says, { ...each, state: 'warn' as const }])).values()];
 }
 
-function* missingPrograms({ directory }: Farm, profile: Profile): Iterable<Warning> {
-  const root = currentRoot(directory, profile.image);
-  const has = (path: string): boolean => lstatSync(join(root, path), { throwIfNoEntry: false }) !== undefined;
-  for (const [key, path, name] of neededPrograms(profile)) {
-    if (!existsSync(root) || has(`usr/${path}`) || has(path)) continue;
-    const alternative =
-      key === 'interfaces' ? ', or write templates for its own network service (docs/nodes/networks.md)' : '';
+function* missingPrograms(images: Images, profile: Profile): Iterable<Warning> {
+  const needed = [...neededPrograms(profile)];
+  const root = needed.length === 0 ? undefined : images.root(images.current(profile.image));
+  if (root === undefined) return;
+  const remedy = (name: string): string => `build or import the image again with ${name}`;
+  if (profile.interfaces.length > 0 && networkServiceOf(root) === undefined)
     yield {
-      check: key,
-      says: `image ${profile.image} has no /usr/${path}, which \`${key}\` needs`,
-      remedy: `build the image again with ${name}${alternative}`,
+      check: 'interfaces',
+      says: `image ${profile.image} has neither systemd-networkd nor NetworkManager, which \`interfaces\` needs`,
+      remedy: `${remedy('one of them')}, or write templates for its own network service (docs/nodes/networks.md)`,
     };
+  for (const [key, path, name] of needed) {
+    if (hasProgram(root, basename(path))) continue;
+    const says = `image ${profile.image} has no /usr/${path}, which \`${key}\` needs`;
+    yield { check: key, says, remedy: remedy(packageNames(packageManagerOf(root) ?? 'apt-get', [name])) };
   }
 }
 
 function* neededPrograms({ interfaces, mounts, disks }: Profile): Iterable<[key: string, path: string, name: string]> {
-  if (interfaces.length > 0) {
-    yield ['interfaces', 'lib/systemd/systemd-networkd', 'systemd-networkd'];
-    yield ['interfaces', 'sbin/ip', 'iproute2'];
-  }
+  if (interfaces.length > 0) yield ['interfaces', 'sbin/ip', 'iproute2'];
   for (const { type = 'nfs' } of mounts) {
     const name = mountPackages.get(type);
     if (name !== undefined) yield ['mounts', `sbin/mount.${type}`, name];

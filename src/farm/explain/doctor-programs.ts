@@ -1,4 +1,5 @@
 // Finds missing programs for `farm doctor` and suggests the install command.
+import { canBuildImages, installCommand } from '../../base/installed/packages.ts';
 import { isInstalled } from '../../base/processes.ts';
 import type { Finding } from './finding.ts';
 
@@ -16,7 +17,7 @@ export const missingDeputyFinding: Finding = {
   check: 'farm-deputy',
   state: 'warn',
   says: 'farm-deputy was not compiled when farm was installed, so only self-contained mosrun jobs migrate',
-  remedy: 'run apt-get install gcc libc6-dev libsodium-dev, and install farm again',
+  remedy: `run ${installCommand('gcc', 'libc6-dev', 'libsodium-dev')}, and install farm again`,
 };
 
 export const missingPackFinding: Finding = {
@@ -25,18 +26,20 @@ export const missingPackFinding: Finding = {
   says:
     'farm-pack was not compiled when farm was installed, so new images have no ' +
     'boot pack and nodes cannot download boot files from each other',
-  remedy: 'run apt-get install gcc libc6-dev libsodium-dev libzstd-dev, install farm again, and build the images again',
+  remedy: `run ${installCommand('gcc', 'libc6-dev', 'libsodium-dev', 'libzstd-dev')}, install farm again, and build the images again`,
 };
 
 export function programFinding(has: (program: string) => boolean = isInstalled): Finding {
-  const missing = Object.entries(serverPrograms).filter(([program]) => !has(program));
+  const missing = Object.entries(serverPrograms).filter(
+    ([program]) => !has(program) && (program !== 'mmdebstrap' || canBuildImages()),
+  );
   if (missing.length === 0) return { check: 'programs', state: 'ok', says: 'installed' };
   const says = `these programs are not installed: ${missing.map(([program]) => program).join(', ')}`;
   return {
     check: 'programs',
     state: 'warn',
     says,
-    remedy: `apt-get install ${missing.map(([, from]) => from).join(' ')}`,
+    remedy: installCommand(...missing.map(([, from]) => from)),
   };
 }
 

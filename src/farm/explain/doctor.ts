@@ -1,6 +1,7 @@
 // The `farm doctor` checks: turns server facts into findings with hints. Pure.
 
 import type { Cidr, Ipv4 } from '../../base/addresses.ts';
+import { makeImageCommand } from '../../base/installed/packages.ts';
 import { otherNfsServerHint } from '../../base/network/bind-error.ts';
 import type { DamagedImage } from '../../image/manifest.ts';
 import { cidrText, type Farm, type Network } from '../config/farm.ts';
@@ -230,7 +231,7 @@ function images({ profiles, nodes: all }: Farm, { builtImages, damagedImages = [
           check: `image ${image}`,
           state: 'bad',
           says: 'the image is not built, so its nodes have nothing to boot',
-          remedy: `farm image build ${image}`,
+          remedy: makeImageCommand(image),
         };
   });
 }

@@ -1,7 +1,9 @@
 // Implements `farm explain` from a node's image, overlays and private tree, without disturbing a running server.
+
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
+import { makeImageCommand } from '../../base/installed/packages.ts';
 import { didYouMean } from '../../base/validation-errors.ts';
 import { PrivateState } from '../../tree/private/private-state.ts';
 import { lastVersion, readPrivateOver } from '../../tree/private/read-private.ts';
@@ -71,7 +73,7 @@ export function nodeRoot(
     throw new FarmError(
       'image.missing',
       `image ${missing} of ${node.name} is not there`,
-      `build it: farm image build ${node.profile.image}`,
+      `build it: ${makeImageCommand(node.profile.image)}`,
     );
   }
   const client = { ...tagClient(farm, node), ...(user === undefined ? {} : { user }) };

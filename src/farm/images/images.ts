@@ -4,13 +4,15 @@ import { join } from 'node:path';
 import { FarmError, systemCode, unlessError } from '../../base/errors.ts';
 import { runCooperatively, runToCompletion, type Steps } from '../../base/steps.ts';
 import { agentScripts, snapshotName, snapshotPath } from '../../image/agent-snapshot.ts';
+import { RootView } from '../../image/fitting/root-view.ts';
 import { parseMtree } from '../../image/formats/mtree.ts';
-import { readManifest, squashfsFile } from '../../image/manifest.ts';
+import { type ImageManifest, readManifest, squashfsFile } from '../../image/manifest.ts';
 import { type Base, fileBody } from '../../tree/base.ts';
 import { type Grafted, grafting, type OverlayFile } from '../../tree/graft.ts';
 import { imageBase } from '../../tree/image-base.ts';
-import { imagesDirectory } from '../config/directory.ts';
+import { imagesDirectory, overlayDirectory } from '../config/directory.ts';
 import { withOwners } from '../published/file-owners.ts';
+import { adaptOverlay } from './adapt-overlay.ts';
 import { openrcFiles } from './openrc.ts';
 import { withoutUnusedPodmanSettings } from './podman-settings.ts';
 import { withImageContents } from './prepended-files.ts';
@@ -34,6 +36,8 @@ export interface PackedRoot {
 
 export class Images {
   private readonly directory: string;
+  private readonly ownOverlay: string;
+  private readonly neededArgs = new Map<ImageVersion, ImageManifest['kernelArgs']>();
   private readonly loaded = new Map<ImageVersion, Base>();
   private readonly packed = new Map<ImageVersion, { readonly root: PackedRoot | undefined }>();
   private grafted = new Map<ImageVersion, Grafted>();
@@ -41,6 +45,7 @@ export class Images {
 
   constructor(farmDirectory: string, overlay: readonly OverlayFile[]) {
     this.directory = imagesDirectory(farmDirectory);
+    this.ownOverlay = overlayDirectory(farmDirectory);
     this.overlay = overlay;
   }
 
@@ -63,6 +68,15 @@ export class Images {
       content === undefined ? undefined : { file: squashfsFile, sha256: content.sha256, bytes: content.size };
     this.packed.set(version, { root });
     return root;
+  }
+
+  /** Returns the kernel arguments that a version needs with this kind of root. */
+  kernelArgs(version: ImageVersion, root: 'nfs' | 'ram'): readonly string[] {
+    if (!this.neededArgs.has(version) && versionPattern.test(version)) {
+      const manifest = readManifest(join(this.directory, version));
+      if (manifest !== undefined) this.neededArgs.set(version, manifest.kernelArgs);
+    }
+    return this.neededArgs.get(version)?.[root] ?? [];
   }
 
   /** Returns true if the manifest says that this version's initramfs registers a boot key. */
@@ -105,7 +119,9 @@ export class Images {
 
   private *grafting(image: Base, files: readonly OverlayFile[]): Steps<Grafted> {
     const owned = withOwners(withoutUnusedPodmanSettings(files, image), join(this.directory, image.version, 'root'));
-    const overlay = [...openrcFiles(image), ...withImageContents(owned, image)];
+    const isOwn = ({ origin }: OverlayFile): boolean => origin?.startsWith(`${this.ownOverlay}/`) === true;
+    const adapted = adaptOverlay(owned, new RootView(image), isOwn);
+    const overlay = [...openrcFiles(image), ...withImageContents(adapted, image)];
     const snapshot = this.snapshot(image.version, files);
     return yield* grafting(image, snapshot === undefined ? overlay : [...overlay, snapshot]);
   }
@@ -113,6 +129,17 @@ export class Images {
   /** Returns the tree of a version without overlays; undefined if there is no such version. Throws `image.damaged`. */
   image(version: ImageVersion): Base | undefined {
     return this.load(version);
+  }
+
+  /** Returns the root of a version; undefined if it is missing or damaged, which doctor reports. */
+  root(version: ImageVersion | undefined): RootView | undefined {
+    try {
+      const image = version === undefined ? undefined : this.load(version);
+      return image && new RootView(image);
+    } catch (error) {
+      if (error instanceof FarmError && error.code === 'image.damaged') return undefined;
+      throw error;
+    }
   }
 
   /** Returns this version's agent startup snapshot, if one matches the current agent. */

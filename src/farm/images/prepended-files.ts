@@ -1,13 +1,14 @@
 // Completes the overlay files that have `prepend` in their header with the image's files.
 import { readFileSync } from 'node:fs';
-import { type Base, resolveBasePath } from '../../tree/base.ts';
+import { RootView } from '../../image/fitting/root-view.ts';
+import type { Base } from '../../tree/base.ts';
 import type { OverlayFile } from '../../tree/graft.ts';
 
-/** Leaves such a file out if the image has no regular file of its name. */
+/** Leaves such a file out unless its name leads to a regular file of the image. */
 export function withImageContents(files: readonly OverlayFile[], image: Base): readonly OverlayFile[] {
   return files.flatMap((file) => {
     if (file.isPrepended !== true || file.body.kind !== 'bytes') return [file];
-    const original = resolveBasePath(image, file.path);
+    const original = new RootView(image).find(file.path);
     if (original?.content === undefined) return [];
     const { content, mode, uid, gid } = original;
     const bytes = Buffer.concat([

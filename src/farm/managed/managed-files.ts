@@ -24,10 +24,11 @@ const otherRootKeys = ['root/.ssh/authorized_keys2', 'etc/ssh/authorized_keys.d/
 const unconfirmedPath = `${rootKeysPath}.unconfirmed`;
 
 /** Nothing else in these is moved or removed, since PAM's jumps count lines. */
-const pamLines: ReadonlyMap<string, string> = new Map([
-  ['etc/pam.d/common-auth', 'auth include farm-auth'],
-  ['etc/pam.d/common-password', 'password include farm-password'],
-]);
+const pamLines = ['auth', 'password'].flatMap((type) =>
+  [`common-${type}`, 'system-auth', 'password-auth'].map(
+    (name) => [`etc/pam.d/${name}`, `${type} include farm-${type}`] as const,
+  ),
+);
 
 const maxAttempts = 3;
 const maxNamed = 10;
@@ -187,7 +188,7 @@ class Enforcement {
 
   private async prepend(place: Place, line: string): Promise<void> {
     const copy = await this.files.ownText(place);
-    if (copy === undefined || trimmedLines(overlayText(place.below) ?? '')[0] !== line) return;
+    if (copy === undefined || !trimmedLines(overlayText(place.below) ?? '').includes(line)) return;
     if (trimmedLines(copy.text).some((other) => other.replace(/\s+/g, ' ') === line)) return;
     await this.files.rewrite(place, `${line}\n${copy.text}`);
     this.log('info', 'private.merged', { node: this.node, path: `/${place.path}`, overridden: 0 });

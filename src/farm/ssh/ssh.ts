@@ -1,7 +1,9 @@
 // Runs a command on many nodes at once by ssh(1), and collects their output and exit statuses.
+
 import { spawn } from 'node:child_process';
 import { FarmError, systemCode } from '../../base/errors.ts';
 import { inParallel } from '../../base/in-parallel.ts';
+import { installCommand } from '../../base/installed/packages.ts';
 import type { Node } from '../config/farm.ts';
 import { foldNames } from '../config/host-range.ts';
 import { hostKeyOptions, type KnownHosts } from './known-hosts.ts';
@@ -99,7 +101,7 @@ function runOn(
       lineCutter((text) => onLine({ stream, text }), child[stream]),
     );
     child.on('error', (error) => {
-      const hint = 'apt-get install openssh-client';
+      const hint = installCommand('openssh-client');
       reject(
         systemCode(error) === 'ENOENT'
           ? new FarmError('program.missing', `${program} is not installed`, hint, error)

@@ -1,8 +1,9 @@
 // `farm doctor` checks that the PAM of nodes reaches the server, where logins depend on it.
 
-import { readFileSync } from 'node:fs';
 import { FarmError } from '../../base/errors.ts';
-import { type Base, resolveBasePath } from '../../tree/base.ts';
+import { RootView } from '../../image/fitting/root-view.ts';
+import { effectiveConfiguration, pamFiles } from '../../image/fitting/traits.ts';
+import type { Base } from '../../tree/base.ts';
 import type { OverlayFile } from '../../tree/graft.ts';
 import type { Farm } from '../config/farm.ts';
 import { trustOf } from '../config/trust.ts';
@@ -18,17 +19,18 @@ export function passwordFindings(farm: Farm, overlay: readonly OverlayFile[]): r
   const images = new Images(farm.directory, overlay);
   return imagesOf(farm.nodes).flatMap((name) => {
     const base = currentBase(images, name);
+    const root = base && new RootView(base);
     // Nobody of farm.yaml logs in on an image without PAM, such as minimal.
-    if (base === undefined || resolveBasePath(base, 'etc/pam.d/other') === undefined) return [];
+    if (root === undefined || effectiveConfiguration(root, 'etc/pam.d/other') === undefined) return [];
     return needed
-      .filter((type) => !textOf(base, `etc/pam.d/common-${type}`).includes(`farm-${type}`))
-      .map((type) => ({
+      .flatMap((type) => fileWithoutHook(root, type).map((path) => ({ type, path })))
+      .map(({ type, path }) => ({
         check: 'passwords',
         state: 'warn',
         says:
           `the PAM configuration of image ${name} does not ask the server, so ` +
           `${type === 'auth' && checksLogins ? 'users cannot log in' : 'must_change_password can lock users out'}`,
-        remedy: `begin the image's /etc/pam.d/common-${type}, or your overlay of it, with: ${type} include farm-${type}`,
+        remedy: `begin the image's /${path}, or your overlay of it, with: ${type} include farm-${type}`,
       }));
   });
 }
@@ -44,7 +46,8 @@ function currentBase(images: Images, name: string): Base | undefined {
   }
 }
 
-function textOf(base: Base, path: string): string {
-  const content = resolveBasePath(base, path)?.content;
-  return content === undefined ? '' : String(content.kind === 'file' ? readFileSync(content.path) : content.bytes);
+function fileWithoutHook(root: RootView, type: string): readonly string[] {
+  const paths = pamFiles(root, type);
+  if (paths.length === 0) return [`etc/pam.d/common-${type}`];
+  return paths.filter((path) => root.text(path)?.includes(`farm-${type}`) !== true).slice(0, 1);
 }

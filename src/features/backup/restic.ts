@@ -1,10 +1,12 @@
 // Runs restic, which stores the backups. See restic.readthedocs.io, "Scripting", and docs/decisions/backup.md for the
 // rationale.
+
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { FarmError, WireError } from '../../base/errors.ts';
 import { type Fields, fields, readJson } from '../../base/fields.ts';
 import { refuseHugeFile } from '../../base/files/read-input.ts';
+import { installCommand } from '../../base/installed/packages.ts';
 import { shellProgram } from '../../base/shell.ts';
 import bindMounts from '../../helpers/bind-mounts.sh' with { type: 'text' };
 import type { Frozen } from './frozen-paths.ts';
@@ -142,7 +144,7 @@ const reasons: readonly (readonly [RegExp, (location: string, line: string) => F
   [
     /failed to execute restic/,
     () =>
-      new FarmError('backup.engine', 'restic, which stores the backups, is not installed', 'apt-get install restic'),
+      new FarmError('backup.engine', 'restic, which stores the backups, is not installed', installCommand('restic')),
   ],
   [
     /wrong password|no key found|empty password|an empty password/i,

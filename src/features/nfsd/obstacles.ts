@@ -1,10 +1,12 @@
 // Finds why nfsd cannot serve a path, or cannot run for farm on this machine.
+
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError, unlessGone } from '../../base/errors.ts';
 import { fstabPoints, mountPoints, truePath } from '../../base/files/mounts.ts';
 import { isBelow } from '../../base/files/paths.ts';
+import { installCommand } from '../../base/installed/packages.ts';
 import { sharedDirectory } from '../../farm/config/directory.ts';
 import { diskHolding, missingDisks } from '../../farm/disks/missing.ts';
 import { runDirectory } from './plan.ts';
@@ -52,7 +54,7 @@ export function machineObstacle(machine: Machine): FarmError | undefined {
   if (!machine.hasPackage)
     return error(
       '`nfsd` needs the package nfs-kernel-server',
-      'systemctl mask nfs-server; apt-get install nfs-kernel-server',
+      `systemctl mask nfs-server; ${installCommand('nfs-kernel-server')}`,
     );
   return machine.isServiceMasked
     ? undefined

@@ -1,5 +1,6 @@
 // The checks of `farm doctor` for `sealed: true`. Pure.
 
+import { installCommand } from '../../base/installed/packages.ts';
 import type { Farm } from '../../farm/config/farm.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
 import type { Finding } from '../../farm/explain/finding.ts';
@@ -27,7 +28,7 @@ export function sealFindings(farm: Farm, { missingPackages, oldImages, status }:
       check,
       state: 'bad',
       says: `a sealed farm needs these packages, which are not installed: ${missingPackages.join(', ')}`,
-      remedy: `apt-get install ${missingPackages.join(' ')}`,
+      remedy: installCommand(...missingPackages),
     });
   for (const image of oldImages)
     findings.push({

@@ -5,6 +5,7 @@ import { createPrivateKey, createPublicKey } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { errorMessage, FarmError } from '../../base/errors.ts';
+import { installCommand } from '../../base/installed/packages.ts';
 import { isListening } from '../../base/network/unix-socket.ts';
 import { failureOf, isInstalled, ProgramError, run } from '../../base/processes.ts';
 import { hmac } from '../../base/secrets.ts';
@@ -63,9 +64,9 @@ export class WireGuardInterface {
   /** Creates the interface, replacing one that a killed server has left. Throws `FarmError` `sealed.tunnel`. */
   async open(): Promise<void> {
     try {
-      const missing = missingPrograms().join(' ');
-      if (missing !== '')
-        throw new FarmError('program.missing', `not installed: ${missing}`, `apt-get install ${missing}`);
+      const missing = missingPrograms();
+      if (missing.length > 0)
+        throw new FarmError('program.missing', `not installed: ${missing.join(' ')}`, installCommand(...missing));
       await this.removeLink();
       await this.addLink();
       await this.configure(
@@ -161,7 +162,7 @@ export class WireGuardInterface {
 
   private async startUserspace(): Promise<void> {
     if (!isInstalled('wireguard-go'))
-      throw new FarmError('program.missing', 'this kernel has no WireGuard', 'apt-get install wireguard-go');
+      throw new FarmError('program.missing', 'this kernel has no WireGuard', installCommand('wireguard-go'));
     const child = spawn('wireguard-go', ['--foreground', this.name], { stdio: ['ignore', 'ignore', 'pipe'] });
     this.userspace = child;
     let stderr = '';

@@ -14,8 +14,11 @@ interface Accounts {
   readonly groups: readonly Group[];
 }
 
-/** Slurm's commands require this user. Debian and Ubuntu reserve the id (base-passwd). */
-const slurmUser = { name: 'slurm', uid: 64_030, gid: 64_030, home: '/nonexistent', groups: [] } as const;
+/**
+ * Slurm's commands require this user. Debian and Ubuntu reserve the id (base-passwd), and other images get it from
+ * templates/etc/farm/slurm-account.
+ */
+export const slurmUser = { name: 'slurm', uid: 64_030, gid: 64_030, home: '/nonexistent', groups: [] } as const;
 
 /** Returns the tag that marks this farm's records. */
 function service({ name }: Pick<Farm, 'name'>): string {

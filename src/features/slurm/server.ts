@@ -1,6 +1,7 @@
 // Runs `farm batch serve` as a child of `farm serve`, so the queue never delays replies to nodes.
 
 import { spawn } from 'node:child_process';
+import { installCommand } from '../../base/installed/packages.ts';
 import type { Log } from '../../base/log.ts';
 import { commandPath } from '../../cli/package.ts';
 import type { FeatureServer } from '../../server/feature-server.ts';
@@ -27,7 +28,7 @@ function spawnBatchServer(directory: string, options: readonly string[], log: Lo
     log('error', 'batch.failed', {
       step: 'start farm batch serve',
       error: message,
-      hint: 'apt-get install util-linux',
+      hint: installCommand('util-linux'),
     }),
   );
   const ended = new Promise<void>((resolve) => child.on('close', () => resolve()));

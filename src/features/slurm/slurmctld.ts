@@ -10,6 +10,7 @@ import { type Farm, serverName } from '../../farm/config/farm.ts';
 import slurmctld from '../../helpers/slurmctld.sh' with { type: 'text' };
 import { squashfsFile } from '../../image/manifest.ts';
 import { sssdDirectory } from '../sssd/settings.ts';
+import { slurmUser } from './accounts.ts';
 import { batchPaths } from './paths.ts';
 import { powerPrograms, savedPath } from './slurm-conf.ts';
 
@@ -67,6 +68,7 @@ export function startSlurmctld(farm: Farm, image: string, onLine: (line: string)
   ];
   const namespaces = ['--mount', '--propagation', 'private', '--uts', '--pid', '--fork', '--kill-child=TERM'];
   const script = shellProgram(slurmctld, {
+    slurm_id: String(slurmUser.uid),
     state_path: savedPath,
     hosts_file: hostsFile,
     power_on: powerPrograms.on,

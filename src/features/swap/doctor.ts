@@ -1,7 +1,9 @@
 // Checks for `farm doctor` that the server and the nodes' images have the programs that `swap` needs.
 
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
+import { installCommand } from '../../base/installed/packages.ts';
+import { runtimePrograms } from '../../base/installed/runtime.ts';
 import { isInstalled } from '../../base/processes.ts';
 import { imagesDirectory } from '../../farm/config/directory.ts';
 import type { Finding } from '../../farm/explain/finding.ts';
@@ -19,7 +21,8 @@ export function doctor({ farm: { swap, directory, nodes } }: Pick<DoctorContext,
   ];
   const findings = imagesOf(nodes).flatMap((image): Finding[] => {
     const root = join(imagesDirectory(directory), image, 'current', 'root');
-    const missing = programs.find((program) => !existsSync(join(root, program)));
+    const has = (path: string): boolean => existsSync(join(root, path));
+    const missing = programs.find((path) => !has(path) && !has(join(runtimePrograms, basename(path))));
     if (!existsSync(root) || missing === undefined) return [];
     const remedy = 'build the image again, with nbd-client, dmsetup, nbdkit and Perl in its recipe';
     return [{ check, state: 'warn', says: `image ${image} has no /${missing}, which swap needs`, remedy }];
@@ -29,7 +32,7 @@ export function doctor({ farm: { swap, directory, nodes } }: Pick<DoctorContext,
       check,
       state: 'bad',
       says: 'nbdkit is not installed, and `swap.server` needs it',
-      remedy: 'apt-get install nbdkit',
+      remedy: installCommand('nbdkit'),
     });
   return findings;
 }

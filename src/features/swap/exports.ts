@@ -1,10 +1,12 @@
 // Lends the server's disk as swap. Each node's connection gets a file, and an nbdkit that outlives this process. After
 // a reboot, the node's root can ask for the same file again. See docs/decisions/swap.md.
+
 import { spawn } from 'node:child_process';
 import { statfs } from 'node:fs/promises';
 import { createServer, type Server, type Socket } from 'node:net';
 import { type Ipv4, parseIpv4 } from '../../base/addresses.ts';
 import { errorMessage, FarmError } from '../../base/errors.ts';
+import { installCommand } from '../../base/installed/packages.ts';
 import type { Log } from '../../base/log.ts';
 import { tcpConnections } from '../../base/network/tcp-connections.ts';
 import { perlProgram } from '../../base/perl.ts';
@@ -162,7 +164,7 @@ export class SwapExports implements Service {
 function requireLastingExports(): void {
   const { SYSTEMD_EXEC_PID, FARM_KILL_MODE } = process.env;
   if (!isInstalled('nbdkit'))
-    throw new FarmError('program.missing', 'nbdkit is not installed', 'apt-get install nbdkit');
+    throw new FarmError('program.missing', 'nbdkit is not installed', installCommand('nbdkit'));
   if (SYSTEMD_EXEC_PID === String(process.pid) && FARM_KILL_MODE !== 'process')
     throw new FarmError(
       'swap.refused',

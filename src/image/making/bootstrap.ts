@@ -1,5 +1,6 @@
 // Runs mmdebstrap(1) to build a Debian or Ubuntu root file system as a tar stream. The kernel, loaders and busybox are
 // in a staging directory of the same stream.
+
 import { spawn } from 'node:child_process';
 import { existsSync, readFileSync, statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -7,7 +8,8 @@ import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { errorMessage, FarmError, unlessError } from '../../base/errors.ts';
 import { listDirectory } from '../../base/files/list-directory.ts';
-import { run } from '../../base/processes.ts';
+import { canBuildImages, makeImageCommand } from '../../base/installed/packages.ts';
+import { isInstalled, run } from '../../base/processes.ts';
 import type { AccountId } from '../account-ids.ts';
 import { isDiskFullMessage, isSystemError } from '../failure.ts';
 import { distributions, hostMirror, sourceLines } from '../mirror.ts';
@@ -42,6 +44,12 @@ export async function bootstrap<T>(
   options: BootstrapOptions,
   consume: (tar: Readable) => Promise<T>,
 ): Promise<T> {
+  if (!canBuildImages() && !isInstalled('mmdebstrap'))
+    throw new FarmError(
+      'program.missing',
+      'building an image needs apt, which this server lacks',
+      `import a root instead, with the file that \`farm image kit\` writes on a Debian machine: ${makeImageCommand()}`,
+    );
   await run('mmdebstrap', ['--version'], { signal: options.signal });
   // A busybox root lacks kmod, so the host must provide depmod.
   if (recipe.base === 'busybox') await run('depmod', ['--version'], { signal: options.signal });

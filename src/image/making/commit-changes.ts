@@ -8,14 +8,18 @@ import { buildInitramfs, extractBusybox } from '../boot/initramfs.ts';
 import { readKernelConfig } from '../boot/kernel-config.ts';
 import { writeNetBootImage } from '../boot/loader-packages.ts';
 import { isModprobeDirectory } from '../boot/modprobe-config.ts';
-import { chooseKernel, isKernelPath, moduleFiles, releaseInKernel } from '../boot/root-kernel.ts';
+import { chooseKernel, isKernelPath, moduleFiles, type RootKernel, releaseInKernel } from '../boot/root-kernel.ts';
 import { pathChanges } from '../difference.ts';
+import { neededKernelArgs } from '../fitting/kernel-args.ts';
+import { RootView } from '../fitting/root-view.ts';
+import { useOwnLoaders, withoutSignedLoaders } from '../fitting/secure-boot.ts';
 import { formatMtree, type ManifestEntry, parseMtree } from '../formats/mtree.ts';
 import { type BuiltImage, type ImageManifest, squashfsFile } from '../manifest.ts';
 import type { OnProgress } from '../progress.ts';
 import { loadRecipe } from '../recipe.ts';
+import type { RootFiles } from '../root/links.ts';
 import { RootWriter } from '../root/root-writer.ts';
-import { packSquashfs, requireSquashTools } from '../root/squash.ts';
+import { requireSquashTools } from '../root/squash.ts';
 import { unpack } from '../root/unpack-root.ts';
 import { isSignedWith, publicModulus, readImageKey } from '../sign.ts';
 import { installedPackages } from './build.ts';
@@ -23,6 +27,7 @@ import { type ImageChroot, readChangedRoot } from './enter.ts';
 import { finalizeImage } from './finalize.ts';
 import { dropFontCaches } from './font-caches.ts';
 import { programsWithCapabilities } from './nfs-limitations.ts';
+import { packRoot } from './pack-root.ts';
 
 export interface ChangeOptions {
   readonly inside: ImageChroot;
@@ -87,17 +92,16 @@ export async function commitChanges(options: ChangeOptions, close: () => void): 
   const entries = preserveTimes(before, root.finish());
   writeFileSync(join(building, 'root.mtree'), formatMtree(entries));
   onProgress(steps[1]);
-  await packSquashfs({
-    entries,
-    attributes,
-    rootDirectory: join(building, 'root'),
-    output: join(building, squashfsFile),
-    epoch: manifest.epoch,
-    onProgress: (fraction) => onProgress(steps[1], undefined, fraction),
-    signal,
-  });
+  const rootDirectory = join(building, 'root');
+  const files = new Map(entries.map((entry) => [entry.path, entry]));
+  const { release } = hasNewKernel(before, entries) ? newestKernel(files, rootDirectory) : manifest.kernel;
+  const config = readKernelConfig(files, rootDirectory, release);
+  const packing = { entries, attributes, rootDirectory, output: join(building, squashfsFile), epoch: manifest.epoch };
+  await packRoot({ ...packing, onProgress: (done) => onProgress(steps[1], undefined, done), signal }, release, config);
   onProgress(steps[2]);
   const boot = await updateBootFiles(options, before, entries);
+  const view = RootView.of(rootDirectory, entries);
+  const hasOwnLoaders = useOwnLoaders(view, join(building, 'loaders'), readFileSync(join(building, 'kernel')));
   onProgress(steps[3]);
   const hasPackages = entries.some(({ path, kind }) => path === 'var/lib/dpkg/status' && kind === 'file');
   const packages = hasPackages ? installedPackages(building) : manifest.packages;
@@ -115,6 +119,8 @@ export async function commitChanges(options: ChangeOptions, close: () => void): 
       ...about,
       name: inside.image,
       kernel,
+      kernelArgs: neededKernelArgs(view, release, config),
+      bootPackages: hasOwnLoaders ? withoutSignedLoaders(manifest.bootPackages) : manifest.bootPackages,
       root: root_,
       initramfs: boot.initramfs,
       packages,
@@ -141,6 +147,10 @@ export function preserveTimes(before: readonly ManifestEntry[], after: readonly 
 /** Returns true if the root has a kernel that is new or has changed. */
 function hasNewKernel(before: readonly ManifestEntry[], after: readonly ManifestEntry[]): boolean {
   return pathChanges(before, after).some(({ path, change }) => change !== 'removed' && isKernelPath(path));
+}
+
+function newestKernel(files: RootFiles, root: string): RootKernel {
+  return chooseKernel(files, undefined, (path) => releaseInKernel(join(root, path)));
 }
 
 /** Returns true if modules, their firmware or modprobe.d changed. A busybox root has modules only in its initramfs. */
@@ -170,7 +180,7 @@ export async function updateBootFiles(
   const isNew = hasNewKernel(before, after);
   const files = new Map(after.map((entry) => [entry.path, entry]));
   const root = join(building, 'root');
-  const own = isNew ? chooseKernel(files, undefined, (path) => releaseInKernel(join(root, path))) : undefined;
+  const own = isNew ? newestKernel(files, root) : undefined;
   const { release } = own ?? manifest.kernel;
   if (!isNew && !hasNewModules(release, before, after)) {
     for (const name of ['kernel', 'initramfs', 'kernel.nbi']) copyFileSync(join(directory, name), join(building, name));

@@ -1,16 +1,26 @@
-// Creates an image from an existing root file system. The kernel is the root's own or another image's; loaders always
-// come from another image.
+// Creates an image from an existing root file system. The kernel is the root's own or another image's. Other images or a
+// kit supply the loaders, busybox and a runtime, as far as the root needs them.
 import type { KeyObject } from 'node:crypto';
-import { copyFileSync, cpSync, writeFileSync } from 'node:fs';
+import { copyFileSync, cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
 import { readInput } from '../../base/files/read-input.ts';
+import { canBuildImages } from '../../base/installed/packages.ts';
 import { buildInitramfs } from '../boot/initramfs.ts';
 import { readKernelConfig } from '../boot/kernel-config.ts';
 import { addModules, copyBootFiles, type KernelDonor } from '../boot/kernel-from.ts';
-import { isLoaderPackage, writeNetBootImage } from '../boot/loader-packages.ts';
+import { writeNetBootImage } from '../boot/loader-packages.ts';
 import { chooseKernel, moduleFiles, type RootKernel, releaseInKernel } from '../boot/root-kernel.ts';
 import { translateImageError } from '../failure.ts';
+import { chooseBusybox, requireStatic } from '../fitting/busybox-choice.ts';
+import { type Donor, imageDonor, rootsOf } from '../fitting/donor.ts';
+import { neededKernelArgs } from '../fitting/kernel-args.ts';
+import { openKit } from '../fitting/kit.ts';
+import { type ReportedImage, type ReportRow, reportOn } from '../fitting/report.ts';
+import { RootView } from '../fitting/root-view.ts';
+import { addRuntime, collectRuntime } from '../fitting/runtime.ts';
+import { startsSecurely, useOwnLoaders, withoutSignedLoaders } from '../fitting/secure-boot.ts';
+import { architectureOf, wantedPrograms } from '../fitting/traits.ts';
 import { formatMtree, type ManifestEntry } from '../formats/mtree.ts';
 import { type BuiltImage, type ImageManifest, squashfsFile } from '../manifest.ts';
 import { blobStoreName } from '../oci/blob-store.ts';
@@ -24,19 +34,18 @@ import { assertRootAtTop } from '../root/nested-root.ts';
 import { type RootSource, readRoot } from '../root/root-source.ts';
 import { RootWriter } from '../root/root-writer.ts';
 import { createSizeCheck } from '../root/size-limits.ts';
-import { packSquashfs, requireSquashTools } from '../root/squash.ts';
+import { requireSquashTools } from '../root/squash.ts';
 import { type Unpacked, unpack } from '../root/unpack-root.ts';
 import { publicModulus } from '../sign.ts';
 import { installedPackages } from './build.ts';
 import { finalizeImage } from './finalize.ts';
-import { findMaskedUnits } from './masked-units.ts';
-import { findMissingPrograms, hasApt, type MissingProgram } from './missing-programs.ts';
 import {
   findNfsLimitations,
   type NfsLimitation,
   programsWithCapabilities,
   withoutLabelled,
 } from './nfs-limitations.ts';
+import { packRoot } from './pack-root.ts';
 
 export interface ImportOptions {
   /** Directory of the image, `images/NAME`. */
@@ -45,23 +54,22 @@ export interface ImportOptions {
   readonly source: RootSource | ContainerSource;
   /** A release in the root's /boot (default: the newest), or an image to copy kernel, modules and initramfs from. */
   readonly kernel: string | undefined | KernelDonor;
-  /** Path of a statically linked busybox. */
-  readonly busybox: string;
-  /** Image version to copy the boot loaders from. */
-  readonly loaders: { readonly directory: string; readonly manifest: ImageManifest };
+  /** Path of a statically linked busybox. Default: the kit's, the server's, or that of an image. */
+  readonly busybox?: string | undefined;
+  /** Image version whose boot loaders are copied in any case. */
+  readonly loaders?: KernelDonor | undefined;
+  /** Path of a kit. */
+  readonly kit?: string | undefined;
+  /** The farm's images, which supply what the others do not. */
+  readonly images?: readonly KernelDonor[];
   readonly signingKey: KeyObject | undefined;
   readonly onProgress: OnProgress;
   readonly signal: AbortSignal;
 }
 
 export interface ImportedImage extends BuiltImage {
-  /** Required programs missing from the root. */
-  readonly lacks: readonly MissingProgram[];
-  /** True if the image has apt-get to install the missing programs with. */
-  readonly hasApt: boolean;
+  readonly report: readonly ReportRow[];
   readonly unkept: readonly NfsLimitation[];
-  /** Units that nodes need, but that the root masks. */
-  readonly maskedUnits: readonly string[];
 }
 
 /**
@@ -69,42 +77,46 @@ export interface ImportedImage extends BuiltImage {
  * current version unchanged.
  */
 export async function importImage(options: ImportOptions): Promise<ImportedImage> {
-  const { imageDirectory, name, kernel, loaders, signingKey, onProgress, signal } = options;
-  if (typeof kernel !== 'object') requireStatic(options.busybox);
-  await requireSquashTools();
+  const { imageDirectory, name, kernel, signingKey, onProgress, signal } = options;
+  if (typeof kernel !== 'object' && options.busybox !== undefined) requireStatic(options.busybox);
+  const { readsTar } = await requireSquashTools();
   const building = openBuildDirectory(imageDirectory);
   try {
+    const supplies = join(building, 'supplies');
+    const kit = options.kit === undefined ? undefined : await openKit(options.kit, supplies, signal);
+    const donors = donorsOf(options, kit);
     if (typeof kernel === 'object') await copyBootFiles(building, kernel, signingKey);
     onProgress('[1/4] Unpack the root');
     const rootDirectory = join(building, 'root');
     const { root, attributes, lost, origin } = await unpackRoot(options, building, rootDirectory);
-    if (root.entry(containerMark)?.kind !== 'directory') root.remove(containerMark);
-    if (typeof kernel === 'object') await addModules(root, kernel);
+    const chosen = await completeRoot(options, root, rootDirectory, donors);
+    const { release } = 'manifest' in chosen ? chosen.manifest.kernel : chosen;
     const entries = root.finish();
     const files = new Map(entries.map((entry) => [entry.path, entry]));
     writeFileSync(join(building, 'root.mtree'), formatMtree(entries));
-    const kernelIn = (wanted: string | undefined): RootKernel =>
-      chooseKernel(files, wanted, (path) => releaseInKernel(join(rootDirectory, path)));
-    if (typeof kernel !== 'object') kernelIn(kernel); // fail early
+    const config = readKernelConfig(files, rootDirectory, release);
     onProgress('[2/4] Pack the root');
     const epoch = entries.reduce((latest, { mtime }) => Math.max(latest, mtime.seconds), 0);
     const output = join(building, squashfsFile);
-    await packSquashfs({
-      entries,
-      attributes,
-      rootDirectory,
-      output,
-      epoch,
-      onProgress: (done) => onProgress('[2/4] Pack the root', undefined, done),
-      signal,
-    });
+    const onPacked = (done: number): void => onProgress('[2/4] Pack the root', undefined, done);
+    await packRoot(
+      { entries, attributes, rootDirectory, output, epoch, onProgress: onPacked, signal },
+      release,
+      config,
+    );
     onProgress('[3/4] Build the initramfs');
     const packages = files.get('var/lib/dpkg/status')?.kind === 'file' ? installedPackages(building) : {};
+    const withBusybox = async () => ({
+      ...options,
+      busybox: options.busybox ?? (await chooseBusybox(kit, donors[0], supplies, signal)),
+    });
     const boot =
-      typeof kernel === 'object'
-        ? kernel.manifest
-        : await makeBootFiles(options, building, kernelIn(kernel), files, epoch, packages);
-    cpSync(join(loaders.directory, 'loaders'), join(building, 'loaders'), { recursive: true });
+      'manifest' in chosen
+        ? chosen.manifest
+        : await makeBootFiles(await withBusybox(), building, chosen, files, epoch, packages);
+    const view = RootView.of(rootDirectory, entries);
+    const { bootPackages, secureBoot } = copyLoaders(options, building, view, donors);
+    removeBuild(supplies);
     writeNetBootImage(building);
     onProgress('[4/4] Publish');
     const about = {
@@ -112,25 +124,19 @@ export async function importImage(options: ImportOptions): Promise<ImportedImage
       suite: suiteOf(rootDirectory, files),
       epoch,
       kernel: boot.kernel,
+      kernelArgs: neededKernelArgs(view, release, config),
       origin,
       root: { paths: entries.length, bytes: root.bytes },
       initramfs: boot.initramfs,
       packages,
-      bootPackages: Object.fromEntries(
-        Object.entries(loaders.manifest.bootPackages).filter(([each]) => isLoaderPackage(each)),
-      ),
+      bootPackages,
       lostAttributes: withoutLabelled(lost, attributes),
     };
-    const selinux =
-      files.get('etc/selinux/config')?.kind === 'file'
-        ? readInput(join(rootDirectory, 'etc/selinux/config')).toString('latin1')
-        : undefined;
+    const report = reportOn({ name, root: view, release, config, secureBoot });
     return {
       ...(await finalizeImage(building, imageDirectory, about, signingKey, signal)),
-      lacks: findMissingPrograms(files),
-      hasApt: hasApt(files),
-      unkept: findNfsLimitations(name, programsWithCapabilities(attributes, entries), selinux),
-      maskedUnits: findMaskedUnits(files),
+      report,
+      unkept: findNfsLimitations(name, programsWithCapabilities(attributes, entries), readsTar),
     };
   } catch (error) {
     removeBuild(building);
@@ -138,9 +144,72 @@ export async function importImage(options: ImportOptions): Promise<ImportedImage
   }
 }
 
+type Donors = readonly [Donor, ...Donor[]];
+
+/** Returns those that have loaders, in the order of preference. Throws `image.loader`. */
+function donorsOf({ loaders, kernel, images = [] }: ImportOptions, kit: Donor | undefined): Donors {
+  const named = [loaders, kernel].flatMap((image) => (typeof image === 'object' ? imageDonor(image) : []));
+  const all = [...named, ...(kit === undefined ? [] : [kit]), ...images.map(imageDonor)];
+  const [first, ...others] = all.filter((donor, index) => (index === 0 && loaders) || existsSync(donor.loaders));
+  if (first !== undefined) return [first, ...others];
+  const useKit = 'add --kit FILE, with the file that `farm image kit` writes on a Debian machine';
+  throw new FarmError(
+    'image.loader',
+    'there is no image yet to copy boot loaders from',
+    canBuildImages() ? `build one first: farm image build; or ${useKit}` : useKit,
+  );
+}
+
+/** Adds the modules of a borrowed kernel and the runtime, and returns the kernel. Throws if the root cannot boot. */
+async function completeRoot(
+  { kernel, onProgress }: ImportOptions,
+  root: RootWriter,
+  directory: string,
+  donors: Donors,
+): Promise<RootKernel | KernelDonor> {
+  if (root.entry(containerMark)?.kind !== 'directory') root.remove(containerMark);
+  const view = RootView.ofWriter(directory, root);
+  requirePcRoot(view);
+  if (typeof kernel === 'object') await addModules(root, kernel);
+  const files = new Map([...root.paths()].flatMap((path) => root.entry(path) ?? []).map((each) => [each.path, each]));
+  const chosen =
+    typeof kernel === 'object' ? kernel : chooseKernel(files, kernel, (path) => releaseInKernel(join(directory, path)));
+  const wanted = wantedPrograms(view, 'manifest' in chosen ? chosen.manifest.kernel.release : chosen.release);
+  if (wanted.length > 0) onProgress('[1/4] Unpack the root', `adding ${wanted.join(', ')}`);
+  await addRuntime(root, collectRuntime(rootsOf(donors), wanted).files);
+  return chosen;
+}
+
+/** Throws `image.architecture`. */
+function requirePcRoot(root: RootView): void {
+  const architecture = architectureOf(root);
+  if (architecture === undefined || architecture === 'x86-64' || architecture === 'i386') return;
+  throw new FarmError(
+    'image.architecture',
+    `the programs of this root are for ${architecture}, but farm boots only x86-64 PCs`,
+    'import a root for x86-64; for a container image, that is --platform linux/amd64',
+  );
+}
+
+/** Prefers loaders whose shim trusts the kernel in `building`. */
+function copyLoaders(
+  { loaders: named }: ImportOptions,
+  building: string,
+  root: RootView,
+  donors: Donors,
+): Pick<ImageManifest, 'bootPackages'> & Pick<ReportedImage, 'secureBoot'> {
+  const kernel = readFileSync(join(building, 'kernel'));
+  const trusting = (named ? [donors[0]] : donors).find(({ loaders }) => startsSecurely(loaders, kernel));
+  const { loaders, loaderPackages } = trusting ?? donors[0];
+  cpSync(loaders, join(building, 'loaders'), { recursive: true });
+  return named === undefined && useOwnLoaders(root, join(building, 'loaders'), kernel)
+    ? { bootPackages: withoutSignedLoaders(loaderPackages), secureBoot: 'own' }
+    : { bootPackages: loaderPackages, secureBoot: trusting && 'copied' };
+}
+
 /** Copies the kernel and builds the initramfs from the root's own modules. */
 async function makeBootFiles(
-  { busybox, signingKey, onProgress, signal }: ImportOptions,
+  { busybox, signingKey, onProgress, signal }: ImportOptions & { readonly busybox: string },
   building: string,
   { release, modules, path }: RootKernel,
   files: RootFiles,
@@ -221,21 +290,4 @@ function suiteOf(rootDirectory: string, files: ReadonlyMap<string, ManifestEntry
   const text = path === undefined ? '' : readInput(join(rootDirectory, path)).toString();
   const value = (key: string): string | undefined => new RegExp(`^${key}="?([^"\\n]+)`, 'm').exec(text)?.[1];
   return value('VERSION_CODENAME') ?? value('ID') ?? 'unknown';
-}
-
-/** Throws `image.busybox` if the binary has an ELF interpreter; the initramfs has no shared libraries. */
-function requireStatic(path: string): void {
-  const bytes = readInput(path);
-  const headers =
-    bytes.length >= 64 && bytes.toString('latin1', 1, 4) === 'ELF' && bytes[4] === 2 ? bytes.readUInt16LE(56) : 0;
-  const interpreter = 3;
-  const kinds = Array.from({ length: headers }, (_, index) =>
-    bytes.readUInt32LE(Number(bytes.readBigUInt64LE(32)) + index * bytes.readUInt16LE(54)),
-  );
-  if (headers > 0 && !kinds.includes(interpreter)) return;
-  throw new FarmError(
-    'image.busybox',
-    `${path} is not a statically linked 64-bit program`,
-    'apt-get install busybox-static, or name another with --busybox',
-  );
 }

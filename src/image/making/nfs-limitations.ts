@@ -34,27 +34,13 @@ function displayPath(path: string): string {
   return printable(`/${Buffer.from(path, 'latin1').toString()}`);
 }
 
-/** `programs` have capabilities. `selinux` is the text of the root's /etc/selinux/config, if it has one. */
-export function findNfsLimitations(
-  image: string,
-  programs: readonly string[],
-  selinux: string | undefined,
-): readonly NfsLimitation[] {
-  const found: NfsLimitation[] = [];
+/** `programs` have capabilities. `isPacked` says that the packed root has kept them. */
+export function findNfsLimitations(image: string, programs: readonly string[], isPacked = true): NfsLimitation[] {
   const [first] = programs;
-  if (first !== undefined) {
-    found.push({
-      says: lostCapabilitiesMessage(programs),
-      remedy: `\`root: ram\` keeps them; or let a program run as root: farm image exec ${image} -- chmod u+s ${displayPath(first)}`,
-    });
-  }
-  if (/^\s*SELINUX\s*=\s*enforcing\b/im.test(selinux ?? '')) {
-    found.push({
-      says: 'nodes with `root: nfs` do not start, because the image enforces SELinux and NFS carries no file labels',
-      remedy: 'switch SELinux off in the profile: kernel_args: [selinux=0]',
-    });
-  }
-  return found;
+  if (first === undefined) return [];
+  const inRam = isPacked ? '`root: ram` keeps them' : '`root: ram` keeps them only with mksquashfs 4.5 or newer';
+  const remedy = `${inRam}; or let a program run as root: farm image exec ${image} -- chmod u+s ${displayPath(first)}`;
+  return [{ says: lostCapabilitiesMessage(programs), remedy }];
 }
 
 /** Drops paths that lose only their SELinux label, which every file on Fedora-like systems has. */

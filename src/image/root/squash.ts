@@ -1,13 +1,14 @@
 // Packs a root into one squashfs file by mksquashfs(1), with all owners, modes, devices and attributes.
-import { createReadStream } from 'node:fs';
+import { createReadStream, rmSync, writeFileSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { FarmError } from '../../base/errors.ts';
 import { comparePaths } from '../../base/files/paths.ts';
-import { run, startProgram } from '../../base/processes.ts';
+import { installHint, run, startProgram } from '../../base/processes.ts';
 import type { ExtendedAttributes } from '../formats/extended-attributes.ts';
 import type { ManifestEntry } from '../formats/mtree.ts';
 import { type TarEntry, tarEnd, tarHead, tarPadding } from '../formats/tar.ts';
+import { pseudoFile } from './pseudo-file.ts';
 
 export interface SquashOptions {
   readonly entries: readonly ManifestEntry[];
@@ -19,6 +20,8 @@ export interface SquashOptions {
   readonly output: string;
   /** File system creation time, in seconds since 1970. */
   readonly epoch: number;
+  /** Those that the kernel can unpack. Default: all. */
+  readonly compressions?: readonly string[];
   /** Receives the completed fraction, 0 to 1. */
   readonly onProgress: (fraction: number) => void;
   readonly signal: AbortSignal;
@@ -26,21 +29,41 @@ export interface SquashOptions {
 
 // For a 340 MB root on two cores, level 9 takes 3 s; level 15 takes 13 s and saves 2%, xz takes 31 s and saves 6%. 1
 // MiB blocks would save 2%, but a node reads a whole block per page.
-const compression = ['-comp', 'zstd', '-Xcompression-level', '9', '-b', '262144'];
+// gzip precedes xz, because a node unpacks a block for every page that it reads.
+const compressionArgs = [
+  { name: 'zstd', args: ['-Xcompression-level', '9'], since: '4.4' },
+  { name: 'gzip', args: ['-Xcompression-level', '6'], since: '4.3' },
+  { name: 'xz', args: [], since: '4.3' },
+] as const;
+const blockArgs = ['-b', '262144'];
+
+/** Earlier versions of mksquashfs pack only directories. */
+const firstWithTar = '4.5';
+
+function isAtLeast(version: string, oldest: string): boolean {
+  return version.localeCompare(oldest, 'en', { numeric: true }) >= 0;
+}
 
 /** squashfs cannot store ACLs (`system.`). */
 const supportedAttribute = /^(user|trusted|security)\./;
 
+export interface SquashTools {
+  readonly version: string;
+  /** If false, the packed root has neither extended attributes nor named pipes. */
+  readonly readsTar: boolean;
+}
+
 /** Call before a build to fail early with `program.missing`. */
-export async function requireSquashTools(): Promise<void> {
+export async function requireSquashTools(): Promise<SquashTools> {
   try {
-    await run('mksquashfs', ['-version']);
+    const [, version = firstWithTar] = /version (\d+\.\d+)/.exec(String(await run('mksquashfs', ['-version']))) ?? [];
+    return { version, readsTar: isAtLeast(version, firstWithTar) };
   } catch (error) {
     if (!(error instanceof FarmError) || error.code !== 'program.missing') throw error;
     throw new FarmError(
       'program.missing',
       'mksquashfs is not installed; farm needs it to pack the root for nodes that run from RAM',
-      'apt-get install squashfs-tools',
+      installHint('mksquashfs'),
       error,
     );
   }
@@ -48,6 +71,24 @@ export async function requireSquashTools(): Promise<void> {
 
 /** Writes `output` reproducibly, regardless of CPU count. Throws `FarmError` `program.*`, `image.tar`. */
 export async function packSquashfs(options: SquashOptions): Promise<void> {
+  const { version, readsTar } = await requireSquashTools();
+  const possible = compressionArgs.filter(({ since }) => isAtLeast(version, since));
+  const { name, args } =
+    possible.find((each) => options.compressions?.includes(each.name)) ?? possible[0] ?? compressionArgs[1];
+  await (readsTar ? packTar : packDirectory)(options, ['-comp', name, ...args, ...blockArgs]);
+}
+
+async function packDirectory(options: SquashOptions, compression: readonly string[]): Promise<void> {
+  const { entries, rootDirectory, epoch, output, signal } = options;
+  const pseudo = `${output}.pseudo`;
+  writeFileSync(pseudo, pseudoFile(entries, rootDirectory), { flag: 'wx' });
+  // The only attributes in the directory are the server's SELinux labels.
+  const args = [rootDirectory, output, '-noappend', '-no-progress', '-no-xattrs', '-pf', pseudo, ...compression];
+  await run('mksquashfs', args, { env: { ...process.env, SOURCE_DATE_EPOCH: String(epoch) }, signal });
+  rmSync(pseudo);
+}
+
+async function packTar(options: SquashOptions, compression: readonly string[]): Promise<void> {
   const { epoch, output, signal } = options;
   const top = options.entries.find(({ path }) => path === '.');
   const root = [

@@ -31,6 +31,13 @@ it("puts the text before each image's own file, and keeps that file's mode", asy
   }
 });
 
+it('follows a symlink of the image', async () => {
+  const version = await makeImage(join(directory, 'images'), { name: 'linked', files: { 'usr/lib/list': 'own\n' } });
+  const throughLink = overlay.map((file) => ({ ...file, path: 'lib/list' }));
+  const base = new Images(directory, throughLink).base(`linked/${version}`)!;
+  expect(resolveBasePath(base, 'usr/lib/list')?.content).toMatchObject({ bytes: Buffer.from('first of lab\nown\n') });
+});
+
 it('leaves an image without such a regular file as it is', async () => {
   expect(await listOf('none', { 'etc/other': '' })).toBeUndefined();
   expect(await listOf('directory', { 'etc/list/entry': '' })).toMatchObject({ kind: 'directory' });

@@ -11,6 +11,7 @@ import { deviceFindings } from '../../../src/farm/explain/doctor-devices.ts';
 import { ineffectiveImageFindings, ineffectiveOverlayFindings } from '../../../src/farm/explain/doctor-overlays.ts';
 import { trialOverlay } from '../../../src/farm/published/farm-overlay.ts';
 import { filesOfClient } from '../../../src/overlay/for-unfs3.ts';
+import { makeImage } from '../../support/made-image.ts';
 import { rackYaml } from '../../support/rack-yaml.ts';
 
 const image = '../../../images/debian-13/current/root';
@@ -109,12 +110,30 @@ it.each([
   ['systemd/network/a.network', '[Match]\nName=eth0\n', '', 'match the boot NIC'],
   ['hosts', '', 'interfaces: { a: { nic: eno2 } }', 'lacks its lines for `interfaces`'],
   ['fstab$$HOST={{node.name}}$$.hbs', '', 'mounts: { /a: "nas:/a" }', 'lacks its lines for `mounts`'],
-  ['motd', '', 'disks: { a: { device: /dev/sda, scratch: /tmp, format: xfs } }', 'has no /usr/sbin/mkfs.xfs'],
   [`${image}/etc/fstab`, 'nas:/a /a nfs ro 0 0\n', '', "the image's /etc/fstab"],
 ])('explains why %s with %j %s is not enough', (name, text, profile, reason) => {
   expect(site({ [`${image}/etc/.updated`]: '', [name]: text }, profile).warnings).toContainEqual(
     expect.stringContaining(reason),
   );
+});
+
+it.each([
+  [
+    'disks: { a: { device: /dev/sda, scratch: /tmp, format: xfs } }',
+    'usr/bin/systemd-repart',
+    'has no /usr/sbin/mkfs.xfs',
+  ],
+  ['interfaces: { a: { nic: eno2 } }', 'usr/sbin/ip', 'neither systemd-networkd nor NetworkManager'],
+  ['interfaces: { a: { nic: eno2 } }', 'usr/sbin/ip usr/sbin/NetworkManager usr/bin/nmcli', undefined],
+])('checks %s against an image with %s', async (profile, programs, reason) => {
+  const directory = mkdtempSync(join(tmpdir(), 'farm-site-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const files = Object.fromEntries(programs.split(' ').map((path) => [path, '']));
+  await makeImage(join(directory, 'images'), { name: 'debian-13', files });
+  const farm = parseFarm(rackYaml(profile), directory);
+  const found = deviceFindings(farm, trialOverlay(farm, directory, builtinOverlays)).map(({ says }) => says);
+  const ofPrograms = found.filter((says) => !says.includes('mount.nfs'));
+  expect(ofPrograms).toEqual(reason === undefined ? [] : [expect.stringContaining(reason)]);
 });
 
 it('drops the default serial console for another port or speed', () => {

@@ -1,4 +1,4 @@
-// Tests the import of a root: what it lacks, and what the image gets.
+// Tests the import of a root: what the image gets.
 import { execFileSync } from 'node:child_process';
 import { chownSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -6,7 +6,6 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { parseMtree } from '../../../src/image/formats/mtree.ts';
 import { importImage } from '../../../src/image/making/import.ts';
-import { findMissingPrograms, hasApt } from '../../../src/image/making/missing-programs.ts';
 import { resolveFileInRoot } from '../../../src/image/root/links.ts';
 import { rootSource } from '../../../src/image/root/root-source.ts';
 import type { Kind } from '../../../src/tree/tree.ts';
@@ -38,46 +37,6 @@ describe('a program in a root', () => {
     ['sbin/none', false],
   ])('%s is found through symlinks as on the node: %s', (path, there) => {
     expect(resolveFileInRoot(root, path) !== undefined).toBe(there);
-  });
-});
-
-describe('a container root', () => {
-  const system = {
-    'usr/bin/apt-get': 'apt',
-    'sbin/init': 'systemd-sysv',
-    'usr/lib/systemd/systemd': 'systemd-sysv',
-    'usr/bin/node': 'nodejs',
-    'usr/lib/systemd/systemd-udevd': 'udev',
-    'usr/sbin/modprobe': 'kmod',
-    'usr/sbin/mount.nfs': 'nfs-common',
-    'usr/lib/x86_64-linux-gnu/libnss_systemd.so.2': 'libnss-systemd',
-  };
-  const rootOf = (paths: readonly string[]) =>
-    new Map<string, { readonly kind: Kind; readonly target: undefined }>(
-      paths.map((path) => [path, { kind: 'file', target: undefined }]),
-    );
-
-  it('lacks nothing if it has what a node needs', () => {
-    expect(findMissingPrograms(rootOf(Object.keys(system)))).toEqual([]);
-    expect([hasApt(rootOf(Object.keys(system))), hasApt(rootOf([]))]).toEqual([true, false]);
-  });
-
-  it.each(Object.entries(system).slice(1))('without /%s gets a hint to install %s', (path, name) => {
-    const lacks = findMissingPrograms(rootOf(Object.keys(system).filter((each) => each !== path)));
-    expect(lacks.map((lack) => lack.package)).toEqual([name]);
-  });
-
-  it('with only a shell lacks everything, /sbin/init first', () => {
-    const lacks = findMissingPrograms(rootOf(['bin/sh']));
-    expect(lacks[0]?.clause).toContain('no /sbin/init');
-    expect(lacks.map((lack) => lack.package)).toEqual([
-      'systemd-sysv',
-      'nodejs',
-      'udev',
-      'kmod',
-      'nfs-common',
-      'libnss-systemd',
-    ]);
   });
 });
 

@@ -18,26 +18,18 @@ const attributes = new Map([
 ]);
 
 it('programs with capabilities are reported with a hint', () => {
-  expect(findNfsLimitations('rocky', programsWithCapabilities(attributes, []), undefined)).toEqual([
+  expect(findNfsLimitations('rocky', programsWithCapabilities(attributes, []))).toEqual([
     {
       says: 'with `root: nfs` these programs lose their capabilities, and may work for root only: /usr/bin/arping /usr/bin/ping',
       remedy:
         '`root: ram` keeps them; or let a program run as root: farm image exec rocky -- chmod u+s /usr/bin/arping',
     },
   ]);
-  expect(findNfsLimitations('rocky', [], undefined)).toEqual([]);
+  expect(findNfsLimitations('rocky', [])).toEqual([]);
 });
 
 it('ping is not reported in an image that lets users ping', () => {
   expect(programsWithCapabilities(attributes, loadRecipe('debian-12').files)).toEqual(['usr/bin/arping']);
-});
-
-it.each([
-  ['# comment\nSELINUX=enforcing\nSELINUXTYPE=targeted\n', 1],
-  ['#SELINUX=enforcing\nSELINUX=disabled\n', 0],
-  ['SELINUX=permissive\n', 0],
-])('SELinux with %j is reported: %i', (config, count) => {
-  expect(findNfsLimitations('rocky', [], config)).toHaveLength(count);
 });
 
 it('files with only an SELinux label do not count as damaged', () => {

@@ -1,9 +1,9 @@
 // Tests that the packed root matches the manifest and is reproducible.
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { linkSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { ManifestEntry } from '../../../src/image/formats/mtree.ts';
 import { packSquashfs } from '../../../src/image/root/squash.ts';
 
@@ -14,6 +14,8 @@ beforeAll(() => {
   writeFileSync(join(directory, 'root/usr/bin/ping'), 'ping\n');
   writeFileSync(join(directory, 'root/usr/bin/big'), Buffer.alloc(3_000_000, 'farm'));
   writeFileSync(join(directory, 'root/caf\u00e9 "1"'), 'x');
+  linkSync(join(directory, 'root/usr/bin/ping'), join(directory, 'root/usr/bin/pong'));
+  symlinkSync('usr/bin', join(directory, 'root/bin'));
 });
 afterAll(() => rmSync(directory, { recursive: true }));
 
@@ -42,7 +44,7 @@ const entries: readonly ManifestEntry[] = [
 ];
 const capability = Buffer.from('0100000200200080000000000000000000000000', 'hex');
 
-async function pack(name: string, order = entries): Promise<string> {
+async function pack(name: string, order = entries, compressions = ['zstd', 'xz', 'gzip']): Promise<string> {
   const output = join(directory, name);
   await packSquashfs({
     entries: order,
@@ -57,6 +59,7 @@ async function pack(name: string, order = entries): Promise<string> {
     ]),
     rootDirectory: join(directory, 'root'),
     output,
+    compressions,
     epoch: 1_767_225_600,
     onProgress: () => {},
     signal: new AbortController().signal,
@@ -95,6 +98,31 @@ describe('a packed root', () => {
   test('has file capabilities, unlike an NFSv3 root', async () => {
     const described = execFileSync('unsquashfs', ['-s', await pack('four')]).toString();
     expect(described).toMatch(/Number of xattr ids 1\b/);
+  });
+
+  test.each([
+    [['xz', 'gzip'], 'gzip'],
+    [['xz'], 'xz'],
+  ])('for a kernel that unpacks only %j has %s', async (compressions, name) => {
+    expect(String(execFileSync('unsquashfs', ['-s', await pack(name, entries, compressions)]))).toContain(
+      `Compression ${name}`,
+    );
+  });
+
+  test('has the same owners, modes and devices from a mksquashfs that reads no tar', async () => {
+    const real = String(execFileSync('sh', ['-c', 'command -v mksquashfs'])).trim();
+    const old = `#!/bin/sh\ncase "$*" in -version) echo 'mksquashfs version 4.4-git.1' ;; *\\ -tar*) exit 1 ;; *) exec ${real} "$@" ;; esac\n`;
+    const listed = async (name: string): Promise<string[]> =>
+      String(execFileSync('unsquashfs', ['-llnumeric', '-d', '', await pack(name)]))
+        .split('\n')
+        .filter((line) => line.includes(' /') && !line.endsWith('/pipe'))
+        .map((line) => line.replace(/ +\d+ [\d-]+ [\d:]+/, '').replace(/ +/g, ' '));
+    const expected = await listed('new');
+    writeFileSync(join(directory, 'mksquashfs'), old, { mode: 0o755 });
+    vi.stubEnv('PATH', `${directory}:${process.env['PATH']}`);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    expect(await listed('old')).toEqual(expected);
+    expect(expected).toHaveLength(8);
   });
 
   test("fails on files that cannot be packed, reporting that rather than the packer's error", async () => {

@@ -1,10 +1,12 @@
 // Checkpoints one ordinary job, and turns its first process into `mosrun -R` for a restart, so that its parent goes on
 // waiting for the same child.
+
 import { readFileSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FarmError, ignoreGone } from '../../../base/errors.ts';
 import { removeTree } from '../../../base/files/remove-tree.ts';
+import { perlPath } from '../../../base/installed/runtime.ts';
 import { perlProgram } from '../../../base/perl.ts';
 import type { CheckpointStore } from '../../../cluster/formats/checkpoint-store.ts';
 import { initialJobMetadata } from '../../../cluster/messages/job-metadata.ts';
@@ -87,7 +89,7 @@ export class OrdinaryJob {
       writeFileSync(join(this.directory, 'input'), input);
       this.save({ repeated });
       const mosrun = join(deputyProgram(), '..', 'mosrun');
-      const command = ['/usr/bin/perl', '-e', perlProgram(becomeMosrun), '--', ...fds.map(String), mosrun, '-R', id];
+      const command = [perlPath(), '-e', perlProgram(becomeMosrun), '--', ...fds.map(String), mosrun, '-R', id];
       await tree.inject('exec', String(pid), fds.filter((fd) => fd >= 0).join(), ...command);
     });
   }

@@ -2,6 +2,7 @@
 
 import { basename } from 'node:path';
 import { FarmError } from '../../../../base/errors.ts';
+import { perlPath } from '../../../../base/installed/runtime.ts';
 import { perlArchitectures, perlProgram } from '../../../../base/perl.ts';
 import { quoted } from '../../../../base/shell.ts';
 import type { JobSpec, Window } from '../../../../cluster/messages/job-spec.ts';
@@ -23,8 +24,11 @@ export function initArguments(): readonly string[] {
  */
 export const sharedMemoryPath = '/dev/shm';
 
-/** Variables that dash would modify or reject. */
-const dashSpecialVariables = new Set(['OPTIND', 'LINENO', 'PPID', 'IFS', 'PS1', 'PS2', 'PS4', 'ENV']);
+/** Variables that dash or bash would modify or reject. */
+const shellVariables = new Set([
+  ...['OPTIND', 'LINENO', 'PPID', 'IFS', 'PS1', 'PS2', 'PS4', 'ENV'],
+  ...['UID', 'EUID', 'GROUPS', 'RANDOM', 'SECONDS', 'SHELLOPTS', 'BASHOPTS'],
+]);
 
 /** prlimit(1) names, indexed as in asm-generic/resource.h. */
 const resources =
@@ -70,12 +74,11 @@ export function startScript(spec: JobSpec): string {
   const workingDirectory = quoted(spec.directory);
   const variables = spec.environment.filter((entry) => entry.indexOf('=') > 0);
   const plain = variables.filter(
-    (entry) => /^[A-Za-z_][A-Za-z0-9_]*=/.test(entry) && !dashSpecialVariables.has(entry.slice(0, entry.indexOf('='))),
+    (entry) => /^[A-Za-z_][A-Za-z0-9_]*=/.test(entry) && !shellVariables.has(entry.slice(0, entry.indexOf('='))),
   );
   const viaEnv = variables.filter((entry) => !plain.includes(entry));
   const [program = '', ...args] = spec.args;
-  const argv =
-    spec.name === undefined ? spec.args : ['/usr/bin/perl', '-e', namedScript, '--', program, spec.name, ...args];
+  const argv = spec.name === undefined ? spec.args : [perlPath(), '-e', namedScript, '--', program, spec.name, ...args];
   const command = [...(viaEnv.length === 0 ? [] : ['/usr/bin/env', ...viaEnv]), ...argv].map(quoted).join(' ');
   return [
     `umask ${spec.umask.toString(8).padStart(4, '0')}`,

@@ -7,6 +7,7 @@ import { mkdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { FarmError, systemCode, unlessGone } from '../../../../base/errors.ts';
 import { removeTreeAsync } from '../../../../base/files/remove-tree.ts';
+import { runtimePrograms } from '../../../../base/installed/runtime.ts';
 import { isJobId, type JobId } from '../../../../cluster/job-id.ts';
 import type { JobSpec } from '../../../../cluster/messages/job-spec.ts';
 import type { RootOf } from '../job/types.ts';
@@ -97,7 +98,7 @@ export function dumpCgroupOf({
   return new Cgroup(join(dirname(cgroup.path), dumpersCgroupName, spec.id));
 }
 
-export const systemPath = '/usr/sbin:/usr/bin:/sbin:/bin';
+export const systemPath = `${runtimePrograms}:/usr/sbin:/usr/bin:/sbin:/bin`;
 
 export async function waitForSpawn(child: ChildProcess): Promise<number> {
   await once(child, 'spawn');

@@ -1,0 +1,60 @@
+// The table with which an import ends.
+import { expect, it } from 'vitest';
+import { type ReportedImage, reportOn } from '../../../src/image/fitting/report.ts';
+import { debian, type Files, rocky8, rocky9, runtime, slurmIn, suse, viewOf } from '../../support/viewed-root.ts';
+
+/** Returns the rows of what does not fully work. */
+async function obstacles(files: Files, more: Partial<ReportedImage> = {}): Promise<readonly string[]> {
+  const image = { name: 'own', release: '6.12.1', config: undefined, secureBoot: 'copied', ...more } as const;
+  const rows = reportOn({ ...image, root: await viewOf(files) });
+  expect(rows.filter(({ works, remedy }) => (works === 'yes') !== (remedy === undefined))).toEqual([]);
+  return rows.flatMap(({ subject, works, detail, remedy }) =>
+    works === 'yes' ? [] : `${subject}, ${works}: ${detail}; ${remedy}`,
+  );
+}
+
+const complete = { ...rocky9, ...runtime, ...slurmIn('usr/lib64/slurm', '25.05.3') };
+
+it('a complete root has no obstacle', async () => {
+  expect(await obstacles(complete)).toEqual([]);
+  expect(await obstacles(debian)).toEqual([expect.stringMatching(/^Slurm, no: /)]);
+});
+
+it.each<[Files, RegExp]>([
+  [{ 'usr/sbin/mount.nfs': undefined }, /^shared paths, no: .*; farm image exec own -- dnf install -y nfs-utils$/],
+  [{ 'usr/sbin/sshd': undefined }, /^farm ssh, no: .* dnf install -y openssh-server$/],
+  [{ 'usr/bin/udevadm': undefined, 'usr/sbin/modprobe': undefined }, /^boot, partly: .* systemd-udev kmod$/],
+  [{ 'usr/bin/nmcli': undefined }, /^interfaces, no: .* NetworkManager iproute$/],
+  [{ 'usr/lib64/libnss_systemd.so.2': undefined }, /^users, no: .* systemd-libs$/],
+  [{ 'etc/pam.d/system-auth': undefined, 'etc/pam.d/password-auth': undefined }, /^users, partly: /],
+  [{ 'etc/systemd/system/getty.target': { link: '/dev/null' } }, /^boot, partly: .* systemctl unmask getty.target$/],
+  [{ 'usr/lib/farm/runtime/bin/node': undefined }, /^cluster, no: .*--kit FILE/],
+  [{ 'usr/lib/farm/runtime/bin/criu': undefined }, /^migration, partly: .*CRIU/],
+  [{ 'etc/systemd/system/multi-user.target.wants/firewalld.service': '' }, /^cluster, partly: .* disable firewalld$/],
+  [{ 'etc/systemd/system/multi-user.target.wants/ntpd.service': '' }, /^time, partly: ntpd /],
+  [slurmIn('usr/lib64/slurm', '22.05.9'), /^Slurm, no: 22.05 is too old/],
+  [{ 'usr/sbin/slurmctld': undefined }, /^Slurm, partly: .* slurm-slurmctld$/],
+])('%j is the only obstacle', async (change, row) => {
+  expect(await obstacles({ ...complete, ...change })).toEqual([expect.stringMatching(row)]);
+});
+
+it('EL8 gets the cause of all that it lacks', async () => {
+  const kernel = { release: '4.18.0', config: new Map(), secureBoot: undefined };
+  expect((await obstacles({ ...rocky8, ...runtime }, kernel)).map((row) => row.replace(/;.*/, ''))).toEqual([
+    'boot, partly: SELinux is switched off, since NFS has no file labels',
+    'migration, no: jobs need Linux 5.14, and other processes 6.7',
+    'users, no: those of farm.yaml need systemd 249, and this is 239',
+    'disks, no: systemd-repart needs systemd 245',
+    'Slurm, no: `batch` needs munge and Slurm 23.11 or newer in /usr',
+    "Secure Boot, no: no shim trusts the kernel's signature",
+    'sealed, no: the kernel has no WireGuard',
+  ]);
+});
+
+it("remedies name the root's own package manager", async () => {
+  const remedyIn = async (files: Files) =>
+    (await obstacles({ ...files, 'usr/sbin/mount.nfs': undefined })).find((row) => row.startsWith('shared'));
+  expect(await remedyIn(debian)).toMatch(/-- sh -c 'apt-get update && apt-get install -y nfs-common'$/);
+  expect(await remedyIn(suse)).toMatch(/-- zypper install -y nfs-client$/);
+  expect(await remedyIn({})).toMatch(/install the equivalent of these Debian packages: nfs-common$/);
+});
