@@ -2,6 +2,7 @@
 // from, so whatever an overlay changes goes on the kernel command line, where busybox and kmod both look.
 import { readFileSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
+import { unlessError } from '../../base/errors.ts';
 import {
   busyboxLine,
   isModprobeDirectory,
@@ -47,12 +48,20 @@ interface ImageOptions {
   readonly builtIn: readonly string[] | undefined;
 }
 
+interface Result {
+  readonly overlay: readonly OverlayFile[];
+  readonly version: ImageVersion;
+  readonly options: NodeModuleOptions;
+}
+
 export class ModuleOptions {
   private readonly directory: string;
   private readonly parts: Pick<ImageParts, 'hasModule'>;
   private readonly images = new Map<ImageVersion, ImageOptions>();
   /** The files in each modprobe.d of an overlay. */
   private readonly overlays = new WeakMap<readonly OverlayFile[], ReadonlyMap<string, TagIndex<OverlayFile>>>();
+  /** Every DHCP request of a node asks for its plan. */
+  private readonly results = new WeakMap<Node, Result>();
 
   constructor(farmDirectory: string, parts: Pick<ImageParts, 'hasModule'>) {
     this.directory = imagesDirectory(farmDirectory);
@@ -60,6 +69,14 @@ export class ModuleOptions {
   }
 
   of(farm: Farm, overlay: readonly OverlayFile[], node: Node, version: ImageVersion): NodeModuleOptions {
+    const known = this.results.get(node);
+    if (known?.overlay === overlay && known.version === version) return known.options;
+    const options = this.compare(farm, overlay, node, version);
+    this.results.set(node, { overlay, version, options });
+    return options;
+  }
+
+  private compare(farm: Farm, overlay: readonly OverlayFile[], node: Node, version: ImageVersion): NodeModuleOptions {
     const { root, files, builtIn } = this.image(version);
     const own = this.overlayFiles(farm, overlay, node, root);
     // Without a list of its modules, any rule of an overlay may concern the initramfs.
@@ -91,10 +108,8 @@ export class ModuleOptions {
     if (known !== undefined) return known;
     const directory = join(this.directory, version);
     const root = join(directory, 'root');
-    const manifest = readManifest(directory);
-    const image = { root, files: readModprobeFiles(root), builtIn: manifest?.initramfs?.modprobe };
-    // The image's disk may be missing for now.
-    if (manifest !== undefined) this.images.set(version, image);
+    const image = { root, files: readModprobeFiles(root), builtIn: readManifest(directory)?.initramfs?.modprobe };
+    this.images.set(version, image);
     return image;
   }
 
@@ -125,7 +140,9 @@ function indexOverlay(overlay: readonly OverlayFile[]): Map<string, TagIndex<Ove
 
 function textOf({ path, body }: OverlayFile, root: string): string {
   if (body.kind === 'symlink') return textInRoot(root, resolve('/', dirname(path), body.target));
-  return (body.kind === 'bytes' ? body.bytes : readFileSync(body.path)).toString('latin1');
+  // A large file may have been deleted since the overlay was read, which is about to be read again.
+  const bytes = body.kind === 'bytes' ? body.bytes : unlessError(['ENOENT'], () => readFileSync(body.path));
+  return bytes?.toString('latin1') ?? '';
 }
 
 /** Returns undefined if a kernel command line cannot carry the rule. */

@@ -6,7 +6,7 @@ import { imagesSource } from '../../../image/recipe.ts';
 import { globMatches } from '../../../tree/tags/glob.ts';
 
 /** The table's entry for a file that Debian does not have. */
-export const notPackaged = '-';
+const notPackaged = '-';
 
 /** Debian 13 has split firmware-misc-nonfree. */
 const olderSuites = ['bullseye', 'bookworm'];
