@@ -45,7 +45,7 @@ let lab: Lab;
 beforeAll(async () => {
   directory = makeFarm('real-pcs-test');
   for (const pc of pcs) farm(directory, 'add-node', pc.mac);
-  // Under iPXE, QEMU's 82559 stops receiving for good after a burst of TCP. These loaders ask for each block.
+  // Under iPXE, QEMU's 82559 stops receiving for good after a burst of TCP. These loaders get smaller bursts.
   for (const { name, firmware } of pcs.filter(({ card }) => card === 'i82559er'))
     farm(directory, 'node', 'set', name, `loader=${firmware === 'bios' ? 'pxelinux' : 'grub'}`);
   setProfile(directory, { shared: ['/home'] });
@@ -65,6 +65,7 @@ for (const { name, firmware, card, rtc } of pcs) {
     // udev has renamed neither the boot NIC nor the one on USB.
     const nic = '/sys/class/net/$FARM_INTERFACE';
     expect(await run(`. /run/farm/boot.env; basename $(readlink ${nic}/device/driver)`)).toBe(drivers[card]);
+    expect(await run('ls -d /sys/bus/usb/drivers/*/*/net')).toContain('/cdc_ether/');
     const linkFiles = 'for nic in /sys/class/net/*/device; do udevadm info -q property $(dirname $nic); done';
     const properties = await run(`${linkFiles} | grep -E '^(INTERFACE|ID_NET_LINK_FILE)='`);
     expect(properties).toMatch(/^(INTERFACE=(eth|usb)\d\nID_NET_LINK_FILE=\S+\/99-farm\.link\n?){2}$/);

@@ -117,6 +117,25 @@ describe('every wired NIC driver', () => {
       expect(image.manifest.initramfs.lacksFirmware?.includes(name), name).toBe(firmware.length > 0);
       for (const file of firmware) expect(debianPackageOf(file, image.manifest.suite), file).toBeDefined();
     }
+    // Several drivers claim an RTL8139, and QEMU's USB NIC. They must get it in the same order as with udev.
+    for (const alias of [
+      'pci:v000010ECd00008139sv0sd0bc02sc00i00',
+      'usb:v0525pA4A2d0000dc02dsc00dp00ic02isc06ip00in00',
+    ]) {
+      const kmod = execFileSync('modprobe', [
+        '-C',
+        '/dev/null',
+        '-d',
+        join(image.directory, 'root'),
+        '-S',
+        release,
+        '-R',
+        alias,
+      ]);
+      const expected = String(kmod).trim().split('\n');
+      const order = insertedModules(String(execFileSync('chroot', [top, 'modprobe', '-D', alias]))).map(nameOf);
+      expect([...new Set(order)].filter((name) => expected.includes(name))).toEqual(expected);
+    }
     // Drivers find their PHYs, and USB NICs their controllers, only when they run.
     const aliases = readFileSync(join(image.directory, 'root/lib/modules', release, 'modules.alias'), 'latin1');
     const helpers = [...aliases.matchAll(/^alias (?:mdio:\S+ (\w+)|pci:\S+ ([eoux]hci\w+))$/gm)];

@@ -127,7 +127,7 @@ export async function buildInitramfs(options: InitramfsOptions): Promise<Initram
   const linesWith = (start: RegExp): string => modprobe.map((line) => (start.test(line) ? `${line}\n` : '')).join('');
   addText('etc/modprobe.d/image.conf', linesWith(/^(options|blacklist) /));
   addText(`${modules}/modules.dep`, formatModulesDep(index, chosen));
-  // busybox loads all modules that match a device, the last one first. So an alias of modprobe.d chooses the driver.
+  // At the end, an alias of modprobe.d wins.
   addText(`${modules}/modules.alias`, formatModulesAlias(index, chosen) + linesWith(/^alias /));
   const archive = encodeCpio(entries.values(), options.epoch);
   options.onProgress(`compressing ${Math.round(archive.length / 1e6)} MB`);

@@ -222,11 +222,15 @@ export function formatModulesDep(index: ModuleIndex, chosen: readonly string[]):
     .join('');
 }
 
-/** Writes modules.alias for the chosen modules alone. */
+/**
+ * Writes modules.alias for the chosen modules alone. Of several drivers for a device, the one that loads first gets it.
+ * kmod begins with the first in the file and busybox with the last, so the order is reversed.
+ */
 export function formatModulesAlias(index: ModuleIndex, chosen: readonly string[]): string {
   const names = new Set(chosen.map(moduleName));
   return index.aliases
     .filter(([, name]) => names.has(name))
     .map(([pattern, name]) => `alias ${pattern} ${name}\n`)
+    .reverse()
     .join('');
 }

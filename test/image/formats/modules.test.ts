@@ -114,7 +114,7 @@ kernel/fs/nfs/nfsv3.ko: kernel/fs/nfs/nfs.ko kernel/net/sunrpc/sunrpc.ko
 kernel/net/sunrpc/sunrpc.ko:
 `);
     expect(formatModulesAlias(index, chosen)).toBe(
-      'alias pci:v000010ECd00008168sv*sd*bc*sc*i* r8169\nalias fs-nfs nfs\nalias phy-core-alias phy_core\n',
+      'alias phy-core-alias phy_core\nalias fs-nfs nfs\nalias pci:v000010ECd00008168sv*sd*bc*sc*i* r8169\n',
     );
     expect(plainModulePath('a/b.ko.zst')).toBe('a/b.ko');
   });

@@ -19,6 +19,7 @@ export function setProfile(directory: string, settings: Readonly<Record<string, 
 /** Switches a PC on, and waits until the deferred units have started too, and none has failed. */
 export async function bootCompletely(lab: Lab, directory: string, name: string): Promise<void> {
   await lab.power(name, 'on');
+  await waitForNodes(directory, [name], ({ reached }) => reached?.root !== undefined, stepSeconds / 2);
   await waitForNodes(directory, [name], ({ stage }) => stage === 'up', stepSeconds);
   const deferred = 'farm-later.target systemd-udev-trigger systemd-timesyncd systemd-logind';
   const wait = `for unit in ${deferred}; do until systemctl -q is-active $unit; do sleep 5; done; done`;
