@@ -16,6 +16,7 @@ export interface Options {
   readonly only: readonly string[] | undefined;
   readonly root: string | undefined;
   readonly cpu: number;
+  readonly isLong: boolean;
   readonly reusesBaseline: boolean;
   readonly isFarmOnly: boolean;
   readonly printsEvents: boolean;
@@ -30,7 +31,7 @@ export async function bench(options: Options): Promise<void> {
     const [count, seconds] = options.isSmoke ? [2, 10] : [12, 60];
     return await report('evenness', count, options, (nodes) => measureEvenness(nodes, count, seconds));
   }
-  const all = readWorkloads(options.directory);
+  const all = readWorkloads(options.directory, options.isLong);
   const chosen = selectWorkloads(all, options.only);
   const root = options.root ?? rootFor(all);
   console.log(heading);
@@ -70,7 +71,8 @@ async function compare(nodes: NativeNodes, workload: Workload, options: Options)
   await trial.prepare(workload, options.isSmoke ? 500 : 4000);
   // This run comes first, because the balancer would learn from the others.
   const farm = await trial.withFarm();
-  const baseline = join(top, '.farm', 'bench', `alone-${workload.name}-${digest(workload.script)}.json`);
+  const { name, times, script } = workload;
+  const baseline = join(top, '.farm', 'bench', `alone-${name}-${times}-${digest(script)}.json`);
   if (!options.reusesBaseline || !existsSync(baseline)) writeFileSync(baseline, JSON.stringify(await trial.alone()));
   const alone: Run = JSON.parse(readFileSync(baseline, 'utf8'));
   const byHand = workload.tool === undefined || options.isFarmOnly ? undefined : await trial.byHand(workload.tool);

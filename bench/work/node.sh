@@ -34,7 +34,7 @@ work)
   rm -rf /tmp/work
   cp -a /tmp/input /tmp/work
   cd /tmp/work
-  as_ada taskset -c 0,1 timeout 900 /tmp/workload.sh "${@:2}" 2> /tmp/errors || touch /tmp/failed
+  as_ada TIMES="$(< /tmp/times)" taskset -c 0,1 timeout 1800 /tmp/workload.sh "${@:2}" 2> /tmp/errors || touch /tmp/failed
   [ "$2" != prepare ] || cp -a . /tmp/input
   ;;
 esac

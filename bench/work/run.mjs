@@ -2,6 +2,7 @@
 // namespaces. Needs root, and builds an image with the workloads' packages on its first run.
 //
 //   --only a,b    runs only these workloads
+//   --long        makes the work so much larger that a worker computes for about half a minute
 //   --cases DIR   takes the workloads from DIR; bench/work/workloads.ts describes their form
 //   --root DIR    uses this root of an image, which must have their packages
 //   --cpu 0.45    limits each node to this share of a host CPU, so that the seconds show a speed-up
@@ -20,6 +21,7 @@ const { values } = readOptions(import.meta.url, {
   cases: { type: 'string' },
   root: { type: 'string' },
   cpu: { type: 'string', default: '2', check: number },
+  long: flag,
   reuse: flag,
   'farm-only': flag,
   events: flag,
@@ -33,6 +35,7 @@ await bench({
   only: values.only?.split(','),
   root: values.root,
   cpu: Number(values.cpu),
+  isLong: values.long,
   reusesBaseline: values.reuse,
   isFarmOnly: values['farm-only'],
   printsEvents: values.events,

@@ -38,11 +38,12 @@ export class Trial {
   }
 
   /** Makes the input on another node, so that the home learns nothing about the programs. */
-  async prepare({ script }: Workload, idleMs: number): Promise<void> {
+  async prepare({ script, times }: Workload, idleMs: number): Promise<void> {
     const { nodes } = this;
     for (const name of ['node.sh', 'sources'])
       cpSync(join(top, 'bench/work', name), join(nodes.shared, name), { recursive: true });
     writeFileSync(join(nodes.shared, 'workload.sh'), script, { mode: 0o755 });
+    writeFileSync(join(nodes.shared, 'times'), String(times));
     for (const node of nodeIds) {
       const errors = await nodes.run('./node.sh user', node);
       if (errors !== '') throw new Error(`node ${node} could not add a user: ${errors}`);

@@ -1,7 +1,8 @@
 // Reads a directory of workloads. Each is a script NAME.sh. In an empty directory, `NAME.sh prepare` makes its input,
 // and `NAME.sh` does the work and prints the result. A line `# packages: ...` names its Debian packages. If it has a
 // line `# by hand: TOOL`, then `NAME.sh by-hand` spreads the same work over the nodes n1 to n4 by ssh. If the
-// tool is mosrun with its options, that starts the unchanged work instead.
+// tool is mosrun with its options, that starts the unchanged work instead. A line `# long: N` is the factor by which
+// the script must enlarge its work for workers of half a minute; it gets the factor as $TIMES, which is otherwise 1.
 import { readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 
@@ -11,9 +12,10 @@ export interface Workload {
   readonly packages: readonly string[];
   /** The tool that spreads it by hand. */
   readonly tool: string | undefined;
+  readonly times: number;
 }
 
-export function readWorkloads(directory: string): readonly Workload[] {
+export function readWorkloads(directory: string, isLong: boolean): readonly Workload[] {
   const files = readdirSync(directory).filter((file) => file.endsWith('.sh'));
   return files.sort().map((file) => {
     const script = readFileSync(join(directory, file), 'utf8');
@@ -22,6 +24,7 @@ export function readWorkloads(directory: string): readonly Workload[] {
       script,
       packages: /^# packages: (.+)$/m.exec(script)?.[1]?.split(' ') ?? [],
       tool: /^# by hand: (.+)$/m.exec(script)?.[1],
+      times: isLong ? Number(/^# long: (\d+)$/m.exec(script)?.[1] ?? 1) : 1,
     };
   });
 }

@@ -1,6 +1,7 @@
 #!/bin/bash
 # Eight protein searches in one database, which BLAST maps as shared memory.
 # packages: ncbi-blast+ python3 parallel openssh-client
+# long: 10
 # by hand: parallel
 set -e
 search=(env BLAST_USAGE_REPORT=false blastp -query 'batch{}.fasta' -db library -outfmt 6 -evalue 0.01 -out 'batch{}.tsv')

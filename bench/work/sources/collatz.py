@@ -1,5 +1,6 @@
 """Counts the steps of Collatz sequences. The argument, if any, is the number of workers."""
 
+import os
 import sys
 from multiprocessing import Pool
 
@@ -14,4 +15,4 @@ def count_steps(first):
 
 
 with Pool(*map(int, sys.argv[1:])) as workers:
-    print(sum(workers.imap(count_steps, range(1, 1_500_000, 10_000))))
+    print(sum(workers.imap(count_steps, range(1, 1_500_000 * int(os.environ["TIMES"]), 10_000))))

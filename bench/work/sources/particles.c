@@ -1,4 +1,4 @@
-// Moves particles on a line that attract each other. The argument is the range of the force.
+// Moves particles on a line that attract each other. The arguments are the range of the force and the number of rounds.
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,10 +8,12 @@
 static double position[PARTICLES], force[PARTICLES];
 
 int main(int argc, char **argv) {
-  double range = argc > 1 ? atof(argv[1]) : 1;
+  if (argc != 3) return 2;
+  double range = atof(argv[1]);
+  int rounds = atoi(argv[2]);
   setlinebuf(stdout);
   for (int one = 0; one < PARTICLES; one++) position[one] = sqrt(one);
-  for (int round = 1; round <= 25; round++) {
+  for (int round = 1; round <= rounds; round++) {
 #pragma omp parallel for
     for (int one = 0; one < PARTICLES; one++) {
       double sum = 0;

@@ -1,5 +1,6 @@
 """Writes a library of random proteins, and eight batches of them to search for."""
 
+import os
 from pathlib import Path
 from random import Random
 
@@ -13,4 +14,4 @@ def write(name, sequences):
 
 write("library", proteins)
 for batch in range(1, 9):
-    write(f"batch{batch}", proteins[batch::2000])
+    write(f"batch{batch}", proteins[batch :: 2000 // int(os.environ["TIMES"])])

@@ -1,5 +1,6 @@
 """Estimates a quantile of a large table from many samples."""
 
+import os
 from multiprocessing import Pool
 
 import numpy
@@ -13,4 +14,4 @@ def estimate(trial):
 
 
 with Pool(8) as workers:
-    print(round(sum(workers.imap(estimate, range(100))), 6))
+    print(round(sum(workers.imap(estimate, range(100 * int(os.environ["TIMES"])))), 6))

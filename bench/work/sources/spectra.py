@@ -1,5 +1,6 @@
 """Correlates the mean spectra of noise."""
 
+import os
 from multiprocessing import Pool
 
 import numpy
@@ -12,4 +13,4 @@ def correlate(trial):
 
 
 with Pool(8) as workers:
-    print(round(sum(workers.imap(correlate, range(48))), 1))
+    print(round(sum(workers.imap(correlate, range(48 * int(os.environ["TIMES"])))), 1))
