@@ -168,6 +168,8 @@ function bootstrapArguments(recipe: Recipe, mode: 'root' | 'unshare', hooks: rea
     // Interrupted builds are discarded, so dpkg need not sync.
     ...(base === 'packages' ? ['--dpkgopt=force-unsafe-io'] : []),
     ...recipe.exclude.map((pattern) => `--dpkgopt=path-exclude=${pattern}`),
+    // Java's packages fail to install if they cannot link their manual pages into these directories.
+    ...(recipe.exclude.length === 0 ? [] : ['--dpkgopt=path-include=/usr/share/man/man[1-9]']),
     ...localeArguments(recipe),
     ...hooks,
     suite,
