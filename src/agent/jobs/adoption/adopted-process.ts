@@ -16,6 +16,7 @@ import { jobIdOf } from '../mosrun/job-ids.ts';
 import type { ThisNode } from '../node/this-node.ts';
 import { sessionLeaderOf } from '../notices/kill-notices.ts';
 import { featuresOfAdopted } from '../proc/instructions.ts';
+import { statOf } from '../proc/processes.ts';
 import { delegationWords, ownDirectories } from './common-files.ts';
 import { tickMs } from './computing.ts';
 import { type Consent, consentFor, protectionOf } from './consent.ts';
@@ -249,6 +250,8 @@ export class AdoptedProcess {
 
   /** Reads the deputy's status, and notices the end of a stay. */
   refresh(): void {
+    const follower = this.isFollowed && this.record.deputy && statOf(this.record.deputy.pid);
+    if (follower) this.prospect.noteTracing(follower.ticks * tickMs);
     if (!isWatched(this.stay)) return;
     // In this order, the status of a deputy that has exited is its last.
     const hasDeputy = isRunning(this.record.deputy);

@@ -376,9 +376,12 @@ export class Adoptions {
     const trips = isSlowAway
       ? `by its last stay, trips home would make it take ${Math.round(100 * one.tripRatio())} % longer on another node`
       : undefined;
+    const traced = one.isFollowed
+      ? 'it has read its CPU clock on another node, and is traced to keep that clock right, which slows its system calls'
+      : undefined;
     const unfit = [...one.unfitNodes()].slice(0, maxUnfitNotes).map(([id, why]) => `it avoids node ${id}: ${why}`);
     const hint = hold?.isUnsuited || isSlowAway || one.needsConsent || threads ? otherWaysHint : undefined;
-    return [one.lastReason, waits, memory, threads, trips, ...unfit, hint].filter((note) => note !== undefined);
+    return [one.lastReason, traced, waits, memory, threads, trips, ...unfit, hint].filter((note) => note !== undefined);
   }
 
   private protectionOf(one: AdoptedProcess): HpcJob['protection'] {

@@ -44,6 +44,8 @@ export class Prospect {
   private recentCalls: readonly { readonly count: number; readonly atMs: number }[] = [];
   private hasStayed = false;
   private unjudged: StayAccount | undefined;
+  /** The account of its last stay, and the CPU time of that stay's deputy when it was last seen. */
+  private traced: { readonly account: StayAccount; readonly deputyMs?: number } | undefined;
   private trial: { readonly job: string; readonly bytes: number } | undefined;
 
   constructor(node: Pick<ThisNode, 'now' | 'log'>, programOf: (process: PlainProcess) => Promise<Program>) {
@@ -122,6 +124,7 @@ export class Prospect {
     this.usedMs += awayMs;
     this.trial = undefined;
     this.account = undefined;
+    this.traced = account && { account };
     if (account === undefined) return false;
     if (ending === 'interrupted') return account.gainMs > 0;
     // Many programs come home just once, as to start their threads. That stay is judged together with the next.
@@ -129,6 +132,16 @@ export class Prospect {
     else this.judge(account);
     this.hasStayed = true;
     return this.unjudged !== undefined || account.gainMs > 0;
+  }
+
+  /** Charges the last stay for a deputy that goes on tracing the process at home, which loses as much time again. */
+  noteTracing(deputyMs: number): void {
+    if (this.traced === undefined) return;
+    const { account, deputyMs: beforeMs = deputyMs } = this.traced;
+    this.traced = { account, deputyMs };
+    if (deputyMs === beforeMs) return;
+    account.update({ ...account.times, homeMs: account.times.homeMs + 2 * (deputyMs - beforeMs) }, this.node.now());
+    this.program.history.noteEnd(account);
   }
 
   noteExit(): void {

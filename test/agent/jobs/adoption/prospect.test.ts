@@ -71,3 +71,15 @@ test('calls count as regular only while they go on', async () => {
   verdicts.push(await verdictAt(3000, 20), await verdictAt(4000, 0));
   expect(verdicts).toEqual([undefined, undefined, true, true, false]);
 });
+
+test('a stay that paid is a loss after all if tracing the process at home takes more than it has saved', async () => {
+  const prospect = await observed();
+  prospect.beginTrial('1-100-7', worker);
+  prospect.noteStatus({ hasLeft: true, cpuMs: 3000, homeCpuMs: 100, departureCpuMs: 50 } as DeputyStatus);
+  prospect.endTrial('finished', 3000);
+  const verdicts = [5000, 5500, 7000].map((deputyMs) => {
+    prospect.noteTracing(deputyMs);
+    return verdict(prospect);
+  });
+  expect(verdicts).toEqual([undefined, undefined, 'loss']);
+});
