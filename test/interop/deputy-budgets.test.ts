@@ -58,6 +58,15 @@ describe('progress', () => {
     expect(await run('all(list(each) == sorted(each) for each in zip(*s))')).toBe('True');
   });
 
+  test('a heap that keeps growing and shrinking needs no trips, and ends where the program left it', async () => {
+    const { run, mover } = await startInterpreter();
+    await run('setattr(libc.sbrk, "restype", ctypes.c_long)');
+    await mover.leave(unasked);
+    await run('(p := [(libc.sbrk(MEGABYTE), libc.sbrk(-MEGABYTE)) and 0 for _ in range(300)]) and 0');
+    expect((await mover.recall()).trips).toBeLessThan(100);
+    expect(await run('(libc.syscall(12, 0) - libc.sbrk(0)) % 2**32')).toBe('0');
+  });
+
   itInLongForm('a process comes home instead of taking a checkpoint that it cannot afford', async () => {
     const { run, nextLine, mover, child, pid } = await startInterpreter();
     await run('len(a := filled(250))');

@@ -58,9 +58,49 @@ static bool settle(uint64_t number, uint64_t arguments[6]) {
   }
 }
 
+// The original has moved its break.
+void note_break(uint64_t address) {
+  uint64_t lowest = guest.heap_end.lowest == 0 ? address : MIN(guest.heap_end.lowest, address);
+  guest.heap_end = (Break){lowest, address, address};
+}
+
+// Lets the original's break follow, before anything that could notice the difference. Any call but brk may change the
+// memory below, which then can no longer be replaced by new memory.
+void report_break(const Thread *thread, bool keeps_range) {
+  Break *end = &guest.heap_end;
+  if (end->current != end->highest) send_memory_call(thread, SYS_brk, (uint64_t[6]){end->current});
+  end->highest = end->current;
+  if (!keeps_range) end->lowest = end->current;
+}
+
+// malloc gives the top of its heap back and takes it again, for each temporary array of numpy. The original keeps that
+// memory meanwhile, so no limit can refuse it.
+static bool move_break(const Thread *thread, uint64_t wanted) {
+  Break *end = &guest.heap_end;
+  uint64_t start = PAGE_UP(MIN(wanted, end->current)), size = PAGE_UP(MAX(wanted, end->current)) - start;
+  if (guest.memory_allowance <= 0 || wanted == 0 || wanted < end->lowest || wanted > end->highest ||
+      is_contested(start, start + size))
+    return false;
+  int flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED | MAP_NORESERVE;
+  long result = 0;
+  if (size > 0 && wanted < end->current) result = INJECT(thread, munmap, start, size);
+  else if (size > 0) result = INJECT(thread, mmap, start, size, PROT_READ | PROT_WRITE, flags, -1);
+  guest.is_layout_stale = true;
+  if (result < 0) note_unrepeatable(); // another kernel might succeed
+  else end->current = wanted;
+  return result >= 0;
+}
+
+static bool finish_call(Registers *call, long result) {
+  call->rax = result;
+  call->orig_rax = -1;
+  return true;
+}
+
 // Returns true if the registers now hold the call's result. A call that fails here is made again on a trip.
 bool answer_memory_call(Thread *thread, Registers *call) {
   uint64_t number = call->orig_rax, arguments[6] = CALL_ARGUMENTS(call), size = arguments[MEMORY_SIZE];
+  if (number == SYS_brk) return move_break(thread, arguments[0]) && finish_call(call, arguments[0]);
   arguments[MEMORY_SIZE] = PAGE_UP(size);
   arguments[MEMORY_DESCRIPTOR] = -1;
   if (!guest.setup.is_asked && may_exceed_limit(number, arguments)) return false;
@@ -81,9 +121,8 @@ bool answer_memory_call(Thread *thread, Registers *call) {
   if (number != SYS_madvise || arguments[MEMORY_ADVICE] != MADV_DONTNEED) {
     guest.memory_allowance--;
     check_repeatable(thread);
+    report_break(thread, false);
     send_memory_call(thread, number, arguments);
   }
-  call->rax = result;
-  call->orig_rax = -1;
-  return true;
+  return finish_call(call, result);
 }

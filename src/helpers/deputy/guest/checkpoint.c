@@ -16,6 +16,7 @@
 typedef struct {
   int64_t memory_allowance;
   Range freed;
+  Break heap_end;
   uint64_t is_holding;
 } TracerState;
 
@@ -78,7 +79,7 @@ void send_checkpoint(void) {
   send_threads();
   for (Range run = {0}; next_twin_run(run.end, &run);) send_range(MSG_TWINS, run.start, run.end);
   stop_recording();
-  TracerState state = {guest.memory_allowance, guest.freed, guest.is_holding};
+  TracerState state = {guest.memory_allowance, guest.freed, guest.heap_end, guest.is_holding};
   link_send((Header){.type = MSG_CHECKPOINT, .inputs = guest.input_count, .size = sizeof state}, &state);
   link_flush();
   track_changes();
@@ -119,6 +120,7 @@ void restore_from(const Message *message) {
     payload(message, &state, sizeof state);
     guest.memory_allowance = state.memory_allowance;
     guest.freed = state.freed;
+    guest.heap_end = state.heap_end;
     guest.setup.command_line = (Range){0}; // lent before this checkpoint
     guest.is_holding = state.is_holding;
     return;

@@ -234,6 +234,7 @@ static void send_home(void) {
     stop_recording();
     return send_context(MSG_TRIP, exiting, TRIP_EXIT);
   }
+  report_break(threads, false);
   if (!try_checkpoint()) return_memory();
   EACH_THREAD(thread) {
     thread->context.thread_cpu_ns = thread_cpu_ns(thread);

@@ -29,6 +29,7 @@ static long grow_in_parts(const Thread *thread, uint64_t from, uint64_t size, ui
 void repeat_memory_call(const Thread *thread, const Message *message) {
   MemoryCall call;
   payload(message, &call, sizeof call);
+  if (call.number == SYS_brk) return note_break(call.arguments[0]);
   uint64_t from = call.arguments[MEMORY_START], size = call.arguments[MEMORY_SIZE],
            to = call.arguments[MEMORY_NEW_START];
   Registers checked = {.orig_rax = call.number};

@@ -5,6 +5,11 @@
 // threads.c has the table of these states. In those before COMPUTING, the thread is stopped.
 typedef enum { HELD, TRAVELLING, LOADING, COMPUTING, WAITING, IN_FUTEX } GuestState;
 
+// The program's break, and the range in which the copy may move it without a trip. The original's break is `highest`.
+typedef struct {
+  uint64_t lowest, current, highest;
+} Break;
+
 // The guest side's state of its stay. A tracer serves only one.
 typedef struct {
   Setup setup;
@@ -19,6 +24,7 @@ typedef struct {
   bool is_layout_stale;     // a call has changed the mappings since
   int64_t memory_allowance; // the changes that it may make without a trip
   Range freed;              // the latest unmapped range among those that Linux chooses
+  Break heap_end;
 
   // The protection, since the latest checkpoint.
   Thread *runner;        // the thread that has run since then, or since the latest trip

@@ -86,6 +86,7 @@ static void start_trip(Thread *thread, TripKind kind) {
   if (kind == TRIP_SIGNAL) note_unrepeatable();
   if (kind == TRIP_CALL) check_mapping_call(registers);
   check_repeatable(thread);
+  report_break(thread, kind == TRIP_CALL && registers->orig_rax == SYS_brk);
   thread->state = TRAVELLING;
   thread->since = clock_ns(CLOCK_MONOTONIC);
   guest.progress.trips++;

@@ -77,6 +77,10 @@ void follow_memory_call(const Message *message) {
   // This kernel may lack huge pages.
   if (call.number != SYS_madvise || result != -EINVAL) check_call(result, "a change of the memory map");
   if (call.number == SYS_mmap) watch_new_memory(thread, result, call.arguments[MEMORY_SIZE]);
+  if (call.number != SYS_brk) return;
+  program_break = result;
+  // A new limit on data can forbid even a lower break. The heap then has unused memory at its end.
+  if (program_break != call.arguments[0]) recall(CHANGED_LIMIT);
 }
 
 // Lets the copy change its memory map without trips, as far as no limit of this node could refuse that.
@@ -158,6 +162,7 @@ void make_memory_call(Thread *thread) {
     if (after > before) map_on_copy(thread, before, after - before, PROT_READ | PROT_WRITE);
     if (after < before && overlaps(after, before - after, REGION_DATA)) forget_range(thread, after, before);
     if (after < before) send_memory_call(thread, SYS_munmap, (uint64_t[6]){after, before - after});
+    send_memory_call(thread, SYS_brk, (uint64_t[6]){result});
   } else if (result < 0) {
     // These two may have changed the part of the range before a hole.
     if (result == -ENOMEM && (number == SYS_mprotect || number == SYS_madvise))
