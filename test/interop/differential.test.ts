@@ -10,10 +10,11 @@ import { compilePrograms, expectEqualRuns, seedsToRun } from '../support/differe
 const seeds = seedsToRun(60);
 const timeout = 300_000 + 3000 * seeds.runs;
 
-test('moves and lost guests change neither the memory nor the output of random programs', { timeout }, async () => {
+test('random programs run alike at home and moved, and keep to their budgets', { timeout }, async () => {
   const directory = mkdtempSync(join(tmpdir(), 'farm-differential-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   compilePrograms(directory);
   await compileDeputy(join(directory, 'farm-deputy'));
-  expectEqualRuns(await compareSeeds({ ...seeds, directory, lossRate: 0.5, disturbEveryMs: 2, timeoutMs: 70_000 }));
+  const options = { ...seeds, directory, lossRate: 0.5, disturbEveryMs: 2, hasMemory: true, timeoutMs: 70_000 };
+  expectEqualRuns(await compareSeeds(options));
 });

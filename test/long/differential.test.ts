@@ -14,6 +14,7 @@ const options: Options = {
   directory: '/differential',
   lossRate: 0.5,
   disturbEveryMs: 30,
+  hasMemory: false,
   timeoutMs: 600_000,
 };
 const seconds = 600 + 60 * options.runs;

@@ -17,8 +17,8 @@ import {
 } from '../../../src/agent/jobs/adoption/state-files.ts';
 import { statOf } from '../../../src/agent/jobs/proc/processes.ts';
 
-/** LeakSanitizer needs ptrace for itself. */
-const env = { ASAN_OPTIONS: 'detect_leaks=0' };
+/** LeakSanitizer needs ptrace for itself, and a large quarantine would hide how much memory the deputy needs. */
+const env = { ASAN_OPTIONS: 'detect_leaks=0:quarantine_size_mb=8' };
 
 /** The guest's node has been up for longer than the home. */
 const otherClock = ['/usr/bin/unshare', '--time', '--monotonic', '100000', '--boottime', '100000'];
@@ -163,7 +163,8 @@ export class Mover {
     return readState(this.guestDirectory, 'status', readGuestStatus);
   }
 
-  private status(): DeputyStatus | undefined {
+  /** Returns undefined until the deputy has reported on the latest request. */
+  status(): DeputyStatus | undefined {
     const status = readState(this.directory, 'status', readDeputyStatus);
     return status?.attempt === this.attempt ? status : undefined;
   }

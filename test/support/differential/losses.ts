@@ -11,6 +11,8 @@ export interface Loss {
   readonly stage: Stage;
   /** The loss comes after this share of the stage's usual duration. */
   readonly share: number;
+  /** It comes at once if this resolves first. */
+  readonly sooner?: Promise<void>;
   readonly cause: () => unknown;
 }
 
@@ -46,7 +48,7 @@ export class Stays {
     const during = async (stage: Stage, action: Promise<unknown>): Promise<void> => {
       const began = performance.now();
       if (loss?.stage === stage) {
-        await Promise.race([action, this.within(stage, loss.share)]);
+        await Promise.race([action, this.within(stage, loss.share), ...(loss.sooner ? [loss.sooner] : [])]);
         isLost = true;
         await loss.cause();
       }

@@ -33,5 +33,6 @@ export function expectEqualRuns({ failures, ...counts }: Report): void {
   if (counts.seeds < 50) return;
   expect(counts.roundsAway).toBeGreaterThan(counts.rounds / 3);
   expect(counts.hugePagesSplit).toBeGreaterThan(counts.seeds / 10);
+  expect(counts.interruptsInOutage).toBeGreaterThan(0);
   for (const stage of stages) expect(counts.losses[stage], stage).toBeGreaterThan(counts.seeds / 50);
 }

@@ -1,5 +1,6 @@
-// `random-steps SEED` makes a round of random steps for each byte of its input, and prints a line with the digest after
-// each step. Addresses, times and the order of threads never enter the digest, so the output depends on the seed alone.
+// `random-steps SEED KIND INPUT` makes a round of random steps for each byte of its standard input, and prints a line
+// with the digest after each step. Addresses, times, the contents of the file INPUT and the order of threads never
+// enter the digest, so the output depends on the seed and the kind alone.
 #include "steps.h"
 
 #define STEPS_PER_ROUND 8
@@ -9,6 +10,9 @@
 
 // A seed has only some of these traits. With all at once, checkpoints would leave nothing to replay.
 enum { THREADS = 1, BUSY = 2, TIMERS = 4, SIGNALS = 8, HUGE_ARRAY = 16, FILE_MAPPINGS = 32, CPU_CLOCK = 64 };
+// Each kind but `plain` adds one of these, in the same order.
+enum { LIMITS = 128, SPARSE = 256, RECORDS = 512, LARGE_CALLS = 1024, LARGE_WORK = 2048 };
+static const char *const kinds[] = {"limits", "sparse", "records", "large-calls", "large-work"};
 
 // The steps that always bring the process home have the least weight.
 static const struct {
@@ -32,6 +36,7 @@ static const struct {
     STEP(advise_pages, 10, 0),
     STEP(probe_page, 20, SIGNALS),
     STEP(move_break, 20, 0),
+    STEP(churn_heap, 20, 0),
     STEP(grow_stack, 10, 0),
     STEP(write_bytes, 80, 0),
     STEP(clear_bytes, 30, 0),
@@ -44,7 +49,9 @@ static const struct {
     STEP(use_pipe, 10, 0),
     STEP(read_clocks, 20, 0),
     STEP(read_cpu_clock, 5, CPU_CLOCK),
+    STEP(poll_clock, 4, 0),
     STEP(record_values, 15, 0),
+    STEP(record_input, 40, FILE_MAPPINGS),
     STEP(wait_briefly, 5, 0),
     STEP(queue_signal, 20, SIGNALS),
     STEP(toggle_mask, 10, SIGNALS),
@@ -53,6 +60,14 @@ static const struct {
     STEP(toggle_thread, 3, THREADS),
     STEP(start_task, 30, THREADS | BUSY),
     STEP(finish_task, 15, THREADS | BUSY),
+    STEP(write_from_outside, 6, FILE_MAPPINGS),
+    STEP(signal_from_outside, 10, SIGNALS),
+    STEP(await_interrupt, 20, 0),
+    STEP(limit_from_outside, 20, LIMITS),
+    STEP(use_sparse, 40, SPARSE),
+    STEP(use_records, 40, RECORDS),
+    STEP(write_large_block, 12, LARGE_CALLS),
+    STEP(interrupt_large_work, 25, LARGE_WORK),
 };
 
 static uint64_t random_state, sum;
@@ -98,16 +113,25 @@ static void make_step(unsigned traits) {
 }
 
 int main(int count, char **arguments) {
-  REQUIRE(count == 2);
+  REQUIRE(count == 4);
   random_state = strtoull(arguments[1], NULL, 10);
   unsigned traits = below(2 * CPU_CLOCK);
+  for (size_t index = 0; index < COUNT(kinds); index++)
+    if (strcmp(arguments[2], kinds[index]) == 0) traits |= LIMITS << index;
+  // Busy threads would have each trip send all that memory.
+  if (traits & LARGE_WORK) traits &= ~(BUSY | FILE_MAPPINGS);
   // This also gives malloc all the heap that it will need, before `move_break` takes over.
   printf("traits %#x\n", traits);
-  prepare_files();
+  if (traits & RECORDS) prepare_records();
+  if (traits & SPARSE) prepare_sparse();
   prepare_shared_file();
+  prepare_outside();
+  prepare_files();
+  prepare_values(arguments[3]);
   prepare_signals();
   prepare_memory(traits & HUGE_ARRAY);
   if (traits & FILE_MAPPINGS) map_file();
+  if (traits & FILE_MAPPINGS) map_shared_file();
   for (int thread = 0; thread < 3 && (traits & THREADS); thread++) toggle_thread();
   for (char byte; fflush(stdout) == 0 && read(STDIN_FILENO, &byte, 1) == 1; putchar('\n')) {
     for (int step = 0; step < STEPS_PER_ROUND; step++) make_step(traits);

@@ -2,6 +2,7 @@
 #include "../huge-array.h"
 #include "steps.h"
 
+#include <sys/syscall.h>
 #include <sys/wait.h>
 
 #define MAX_PAGES 48
@@ -171,6 +172,20 @@ void probe_page(void) {
 void move_break(void) {
   heap.size = below(MAX_PAGES) * PAGE;
   REQUIRE(brk(heap.start + heap.size) == 0);
+}
+
+// malloc does this when large blocks come and go.
+void churn_heap(void) {
+  for (size_t count = 2 + below(20); count > 0; count--) {
+    move_break();
+    digest_bytes(heap);
+    if (below(2)) fill(heap);
+    if (below(8) == 0) digest(madvise(heap.start, below(MAX_PAGES) * PAGE, below(2) ? MADV_DONTNEED : MADV_HUGEPAGE));
+    if (below(8) == 0) wait_briefly();
+  }
+  if (below(2)) digest(syscall(SYS_brk, 0) - (long)heap.start);
+  // The kernel must not find memory beyond the break.
+  else digest(madvise(heap.start + heap.size, PAGE, MADV_NORMAL));
 }
 
 static void descend(size_t depth) {

@@ -27,8 +27,11 @@ void read_shared_file(void) {
   for (size_t at = 0; at < mapped.size; at += PAGE) digest(mapped.start[at]);
 }
 
-void change_shared_file(void) {
+// `choice` selects the page and the byte.
+void write_shared_file(uint64_t choice) {
   int file = open(path, O_WRONLY);
-  uint8_t byte = below(256);
-  REQUIRE(pwrite(file, &byte, 1, below(FILE_PAGES) * PAGE) == 1 && close(file) == 0);
+  uint8_t byte = choice / FILE_PAGES;
+  REQUIRE(pwrite(file, &byte, 1, choice % FILE_PAGES * PAGE) == 1 && close(file) == 0);
 }
+
+void change_shared_file(void) { write_shared_file(below(UINT32_MAX)); }

@@ -49,7 +49,9 @@ bool faults(volatile uint8_t *address, bool writes) {
   return false;
 }
 
-// The other threads block all signals, so the handler has run when sigqueue returns, unless it is blocked here too.
+void digest_queued_signals(void) { digest(queued_sum); }
+
+// The other threads block this signal, so the handler has run when sigqueue returns, unless it is blocked here too.
 void queue_signal(void) {
   REQUIRE(sigqueue(getpid(), SIGRTMIN, (union sigval){.sival_int = below(1000)}) == 0);
   digest(queued_sum);

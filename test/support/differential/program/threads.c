@@ -30,6 +30,7 @@ static void *work(void *argument) {
   Worker *worker = argument;
   int pipe_ends[2];
   REQUIRE(pipe(pipe_ends) == 0);
+  sem_post(&worker->finished);
   for (take(&worker->started); worker->passes > 0; take(&worker->started)) {
     for (size_t pass = 0; pass < worker->passes; pass++) {
       for (size_t at = 0; at < COUNT(worker->words); at++) state = worker->words[at] = mixed(worker->words[at] + state);
@@ -64,11 +65,13 @@ void toggle_thread(void) {
   if (worker->exists) return end(worker);
   sigset_t all, before;
   sigfillset(&all);
+  sigdelset(&all, SIGINT);
   sem_init(&worker->started, 0, 0);
   sem_init(&worker->finished, 0, 0);
   pthread_sigmask(SIG_SETMASK, &all, &before);
   REQUIRE(pthread_create(&worker->thread, NULL, work, worker) == 0);
   pthread_sigmask(SIG_SETMASK, &before, NULL);
+  take(&worker->finished);
   worker->exists = true;
 }
 
@@ -83,6 +86,10 @@ void start_task(void) {
 }
 
 void finish_task(void) { finish(workers + below(COUNT(workers))); }
+
+void finish_tasks(void) {
+  for (Worker *worker = workers; worker < workers + COUNT(workers); worker++) finish(worker);
+}
 
 void end_threads(void) {
   for (Worker *worker = workers; worker < workers + COUNT(workers); worker++)
