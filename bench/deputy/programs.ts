@@ -24,9 +24,9 @@ function prepare(top: string): Readonly<Record<string, string>> {
     'ffmpeg, H.264': 'ffmpeg -nostdin -v error -f lavfi -i testsrc2=d=20:s=1280x720 -c:v libx264 -f h264 -',
     xz: `xz -c ${top}/data`,
     'g++ (cc1plus)': `${compiler} -quiet -imultiarch x86_64-linux-gnu -D_GNU_SOURCE -O2 ${sources}/patterns.cc -o -`,
-    Java: `java -cp ${top} Trees`,
-    Go: `${top}/trees`,
-    'Node.js': `${process.execPath} ${sources}/trees.mjs`,
+    Java: `java -cp ${top} Trees 16000`,
+    Go: `${top}/trees 3000`,
+    'Node.js': `${process.execPath} ${sources}/trees.mjs 8000`,
   };
 }
 

@@ -23,16 +23,16 @@ const columns: Readonly<Record<string, (result: Result) => string | number>> = {
   moves: ({ farm }) => farm.events.filter(({ event }) => event === 'adoption.done').length,
   'home by hand, %': ({ byHand, alone, workload }) =>
     byHand === undefined ? '' : `${percent(byHand.programsMs, alone.programsMs)} (${workload.tool})`,
-  'why stays ended': ({ farm }) => countReasons(farm),
+  'why stays ended': ({ farm }) => countReasons(farm.events),
 };
 
-const line = (cells: readonly (string | number)[]): string => `| ${cells.join(' | ')} |`;
+export const line = (cells: readonly (string | number)[]): string => `| ${cells.join(' | ')} |`;
 
 export const heading = `${line(Object.keys(columns))}\n${line(Object.keys(columns).map(() => '---'))}`;
 
 export const rowOf = (result: Result): string => line(Object.values(columns).map((cell) => cell(result)));
 
-function countReasons({ events }: Run): string {
+export function countReasons(events: Run['events']): string {
   const reasons = events
     .filter(({ event }) => event === 'adoption.returned' || event === 'adoption.lost')
     .map(({ reason }) => String(reason));

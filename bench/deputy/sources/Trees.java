@@ -1,4 +1,4 @@
-/** Allocates and walks binary trees, which keeps the garbage collector busy. */
+/** Allocates and walks binary trees, which keeps the garbage collector busy. The argument is their number. */
 public class Trees {
   record Tree(Tree left, Tree right) {}
 
@@ -11,8 +11,9 @@ public class Trees {
   }
 
   public static void main(String[] args) {
+    int rounds = Integer.parseInt(args[0]);
     long total = 0;
-    for (int round = 0; round < 16000; round++) total += count(build(16));
+    for (int round = 0; round < rounds; round++) total += count(build(16));
     System.out.println(total);
   }
 }

@@ -1,7 +1,12 @@
-// Allocates and walks binary trees, which keeps the garbage collector busy.
+// Allocates and walks binary trees, which keeps the garbage collector busy. The argument is their number.
 package main
 
-import "fmt"
+import (
+	"fmt"
+	"log"
+	"os"
+	"strconv"
+)
 
 type tree struct{ left, right *tree }
 
@@ -20,8 +25,12 @@ func count(t *tree) int {
 }
 
 func main() {
+	rounds, err := strconv.Atoi(os.Args[1])
+	if err != nil {
+		log.Fatal(err)
+	}
 	total := 0
-	for round := 0; round < 3000; round++ {
+	for round := 0; round < rounds; round++ {
 		total += count(build(16))
 	}
 	fmt.Println(total)

@@ -1,4 +1,4 @@
-// Allocates and walks binary trees, which keeps the garbage collector busy.
+// Allocates and walks binary trees, which keeps the garbage collector busy. The argument is their number.
 
 /** @typedef {{ left: Tree, right: Tree } | null} Tree */
 
@@ -8,6 +8,7 @@ const build = (depth) => (depth === 0 ? null : { left: build(depth - 1), right: 
 /** @param {Tree} tree @returns {number} */
 const count = (tree) => (tree === null ? 0 : 1 + count(tree.left) + count(tree.right));
 
+const rounds = Number(process.argv[2]);
 let total = 0;
-for (let round = 0; round < 8000; round++) total += count(build(16));
+for (let round = 0; round < rounds; round++) total += count(build(16));
 console.log(total);
