@@ -12,8 +12,8 @@ prepare() {
   head -c 8M binary > part
   gawk 'BEGIN { srand(1); for (n = 0; n < 2e6; n++) printf "%x %d\n", rand() * 2 ^ 18, rand() * 1e9 }' > table
   head -n 400000 table | gawk '{ printf "{\"key\":\"%s\",\"value\":%d}\n", $1, $2 }' > table.json
-  gawk 'BEGIN { srand(1); print "p cnf 270 1150"
-    for (n = 1; n <= 3450; n++) printf "%d %s", (1 + int(rand() * 270)) * (rand() < 0.5 ? -1 : 1), n % 3 ? "" : "0\n" }' > formula
+  gawk 'BEGIN { srand(1); print "p cnf 300 1278"
+    for (n = 1; n <= 3834; n++) printf "%d %s", (1 + int(rand() * 300)) * (rand() < 0.5 ? -1 : 1), n % 3 ? "" : "0\n" }' > formula
   sox -R -n -b 16 -c 2 -r 44100 take.wav synth 10 brownnoise synth 10 square mix 110-1760 gain -8 repeat 11
   magick -size 1600x1200 -seed 7 plasma:green-blue scan.jpg
   javac -d . $sources/Trees.java
@@ -28,19 +28,19 @@ prepare() {
 
 case $1 in
 prepare) prepare ;;
-7z) 7z a -txz -an -so -mmt=2 binary ;;
+7z) 7z a -txz -an -so -mmt=2 part ;;
 argon2) echo secret | argon2 saltsalt -id -m 18 -t 10 -r ;;
 bc) echo 'scale = 2400; 4 * a(1)' | bc -l ;;
-bzip2) bzip2 -c table binary ;;
+bzip2) bzip2 -c table part ;;
 cadical) cadical -q formula || (($? == 10 || $? == 20)) ;;
-convert) magick scan.jpg -resize 200% -sharpen 0x3 -resize 800x600 -strip ppm:- ;;
+convert) magick scan.jpg -resize 120% -sharpen 0x2 -resize 800x600 -strip ppm:- ;;
 ffmpeg) ffmpeg -nostdin -v error -f lavfi -i testsrc2=d=5:s=1280x720 -c:v libx264 -threads 3 -f h264 - ;;
-flac) flac -s -8 -e -c take.wav ;;
+flac) flac --totally-silent -8 -e -c take.wav ;;
 g++) g++ -O1 -S -o - $sources/patterns.cc ;;
 gawk) gawk '{ sum[$1] += $2 } END { for (key in sum) total += sum[key] % 7; print total }' table table ;;
 git) git -C history -c pack.threads=2 repack -adFq --window=60 && git -C history log --format=%s ;;
 go) ./trees 800 ;;
-gs) gs -q -r150 -sDEVICE=png16m -o - -c '/Times-Roman 9 selectfont 16 { 20 9 760 { dup 20 exch moveto 20 { dup 9 string cvs show } repeat pop } for showpage } repeat' ;;
+gs) gs -q -r150 -sDEVICE=png16m -o - -c '/Times-Roman 9 selectfont 28 { 20 9 760 { dup 20 exch moveto 20 { dup 9 string cvs show } repeat pop } for showpage } repeat' ;;
 gzip) gzip -9nc table ;;
 java) java -Xmx256m Trees 4000 ;;
 jq) jq -sc 'group_by(.key)[] | map(.value) | add' table.json ;;

@@ -93,13 +93,14 @@ static bool shrinks_inherited_heap(const Registers *call) {
 }
 
 // Precedes a trip. A replay gets files and inherited memory from the original, so it cannot begin before their removal.
+// It never reads a data file.
 void check_mapping_call(const Registers *call) {
   if (shrinks_inherited_heap(call)) note_unrepeatable();
   if (!is_memory_call(call) || changes_only_anonymous_memory(call)) return;
   if (call->orig_rax == SYS_mmap && !(call_argument(call, MEMORY_FLAGS) & MAP_FIXED)) return;
   uint64_t start = call_argument(call, MEMORY_START);
   EACH_REGION_IN(region, start, start + call_argument(call, MEMORY_SIZE)) {
-    if (region->is_loaded || region->is_inherited) note_unrepeatable();
+    if ((region->is_loaded && !region->is_data_file) || region->is_inherited) note_unrepeatable();
   }
 }
 
