@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { loseNode, startInterpreter } from '../support/deputy/interpreter.ts';
 import { Mover } from '../support/deputy/moves.ts';
-import { program, top } from '../support/deputy/started.ts';
+import { program, right, startC, top } from '../support/deputy/started.ts';
 import { itInLongForm } from '../support/long-form.ts';
 
 const unasked = { protection: 'required' } as const;
@@ -67,6 +67,13 @@ describe('progress', () => {
     expect(await run('(libc.syscall(12, 0) - libc.sbrk(0)) % 2**32')).toBe('0');
   });
 
+  test("it may shrink while another thread's call reads its end", async () => {
+    const { mover, child, finish } = await startC('threads', 'heap');
+    await mover.leave(unasked);
+    child.stdin.write('\n');
+    expect(await finish()).toEqual(right);
+  });
+
   itInLongForm('a process comes home instead of taking a checkpoint that it cannot afford', async () => {
     const { run, nextLine, mover, child, pid } = await startInterpreter();
     await run('len(a := filled(250))');
@@ -101,6 +108,21 @@ describe('memory', () => {
     await mover.leave(unasked);
     expect(await run(call)).toBe(String(100 * megabyte));
     expect(await mover.ended()).toMatchObject({ phase: 'home', reason: 'it read or wrote a very large block' });
+  });
+
+  test('memory that is to have no huge pages has none in the copy either', async () => {
+    const { run, mover } = await startInterpreter();
+    const small = '(a := mmap.mmap(-1, 100 * MEGABYTE, mmap.MAP_PRIVATE)).madvise(mmap.MADV_NOHUGEPAGE) or a';
+    const before = await run(`address(b := ${small})`);
+    await mover.leave(unasked);
+    const during = await run(`address(${small})`);
+    await mover.until(({ memory }) => memory > 0);
+    const mappings = readFileSync(`/proc/${mover.guestStatus()?.pid}/smaps`, 'utf8').matchAll(
+      /^(\w+)-(\w+) .*?^VmFlags:([^\n]*)/gms,
+    );
+    const never = [...mappings].filter(([, , , flags]) => flags?.includes(' nh'));
+    for (const at of [before, during].map(Number))
+      expect(never.some(([, start, end]) => Number(`0x${start}`) <= at && at < Number(`0x${end}`))).toBe(true);
   });
 
   test('a limit that another process sets holds at once', async () => {
@@ -181,6 +203,16 @@ describe('response', () => {
       expect(await loseNode(mover)).toMatchObject({ phase: 'home', isNodeLost: true });
       expect(await nextLine()).toBe('interrupted');
     }
+  });
+
+  test('and so it does in a process that is traced at home for its CPU clock', async () => {
+    const { mover, child, finish } = await startC('threads', 'signals');
+    await mover.leave(unasked);
+    child.stdin.write('\n');
+    await mover.until(({ isFollowed }) => isFollowed);
+    await mover.recall();
+    child.stdin.write('\n');
+    expect(await finish()).toEqual(right);
   });
 
   itInLongForm('a signal ends a long departure', async () => {

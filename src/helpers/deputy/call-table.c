@@ -213,6 +213,11 @@ bool is_memory_call(const Registers *call) {
          (call->orig_rax == SYS_madvise && discards_pages(call_argument(call, MEMORY_ADVICE)));
 }
 
+bool sets_page_size(const Registers *call) {
+  int advice = call_argument(call, MEMORY_ADVICE);
+  return call->orig_rax == SYS_madvise && (advice == MADV_HUGEPAGE || advice == MADV_NOHUGEPAGE);
+}
+
 // Returns why the program must come home for this call, or NULL. It does not judge the memory calls.
 const char *why_call_needs_home(const Registers *call) {
   const CallInfo *info = info_of(call);

@@ -51,6 +51,7 @@ typedef struct {
 
 const CallInfo *info_of(const Registers *call);
 bool is_memory_call(const Registers *call);
+bool sets_page_size(const Registers *call);
 const char *why_call_needs_home(const Registers *call);
 bool is_file_write(const Registers *call);
 bool is_file_transfer(const Registers *call);

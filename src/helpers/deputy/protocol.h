@@ -112,7 +112,7 @@ typedef struct {
   uint64_t components, stack_limit;
   int64_t nice, pid;
   Range command_line; // with the environment; it stays lent, for ps(1)
-  uint64_t protection, is_asked, cpu_model, max_log_bytes;
+  uint64_t protection, is_asked, has_no_huge_pages, cpu_model, max_log_bytes;
   int64_t max_replay_ns; // a replay that takes more CPU time has gone astray
   Traits traits;
 } Setup;

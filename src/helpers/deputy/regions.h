@@ -16,11 +16,12 @@ typedef struct {
   uint64_t start, end;
   uint32_t kind, protection;
   bool is_stack, is_heap, is_locked, is_shared;
-  bool is_huge;      // the program has asked for huge pages
-  bool is_data_file; // its file is no part of a program, and so may change at any time
-  bool is_watched;   // the home watches that file for writers
-  bool is_inherited; // large anonymous memory whose pages a parent or child has too
-  bool is_special;   // belongs to the kernel, a device or the shelf, so it changes only at home
+  bool is_huge;       // the program has asked for huge pages
+  bool is_never_huge; // or for none
+  bool is_data_file;  // its file is no part of a program, and so may change at any time
+  bool is_watched;    // the home watches that file for writers
+  bool is_inherited;  // large anonymous memory whose pages a parent or child has too
+  bool is_special;    // belongs to the kernel, a device or the shelf, so it changes only at home
   bool is_shelf;
   bool is_loaded; // guest only: a part of it has been loaded
   uint64_t inode;

@@ -44,6 +44,7 @@ export class MovedRun {
   private readonly budgets: Budgets;
   private round = 0;
   private isLost = false;
+  private wasSuspended = false;
   /** Brings the loss of the current stay forward. */
   private loseNow: (() => void) | undefined;
 
@@ -86,7 +87,9 @@ export class MovedRun {
     while (bytes > 0 && filled() < bytes && ++waits < maxWaitsForMemory);
     const isAway = this.mover.status()?.phase === 'away';
     if (isAway && !this.isLost && this.loseNow !== undefined) return this.loseNow();
-    this.budgets.noteSignal(isAway && !this.isLost);
+    // After one large signal, a handler may have to wait for the checkpoint that renews the protection.
+    this.budgets.noteSignal(isAway && !this.isLost && !this.wasSuspended && waits < maxWaitsForMemory);
+    this.wasSuspended ||= bytes > 0;
     this.program.interrupt();
   }
 
@@ -95,6 +98,7 @@ export class MovedRun {
     const { random, stays, counts, history, kind, disturb } = this.setting;
     const last = Math.min(this.round + 1 + Math.floor(random() * 8), rounds);
     const loss = this.planLoss();
+    this.wasSuspended = false;
     const protection = loss || kind !== 'plain' ? 'required' : pick(['none', 'preferred', 'required'], random);
     const disturbsCopy = random() < 0.8;
     const recallsEarly = random() < 0.5;

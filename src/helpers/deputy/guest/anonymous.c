@@ -74,12 +74,12 @@ void report_break(const Thread *thread, bool keeps_range) {
 }
 
 // malloc gives the top of its heap back and takes it again, for each temporary array of numpy. The original keeps that
-// memory meanwhile, so no limit can refuse it.
+// memory meanwhile, so no limit can refuse it, and makes no call, which might find that memory.
 static bool move_break(const Thread *thread, uint64_t wanted) {
   Break *end = &guest.heap_end;
   uint64_t start = PAGE_UP(MIN(wanted, end->current)), size = PAGE_UP(MAX(wanted, end->current)) - start;
   if (guest.memory_allowance <= 0 || wanted == 0 || wanted < end->lowest || wanted > end->highest ||
-      is_contested(start, start + size))
+      count_threads(TRAVELLING) > 0 || is_contested(start, start + size))
     return false;
   int flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED | MAP_NORESERVE;
   long result = 0;

@@ -42,6 +42,8 @@ static _Noreturn void become_copy(int errors) {
   check(prctl(PR_SET_DUMPABLE, 0), "PR_SET_DUMPABLE");
   check(prctl(PR_SET_PDEATHSIG, SIGKILL), "PR_SET_PDEATHSIG");
   check(prctl(PR_SET_NAME, "farm-guest"), "PR_SET_NAME");
+  // A checkpoint lacks the program's advice, and sparse memory must not grow in a replay.
+  if (guest.setup.has_no_huge_pages || is_link_local) check(prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0), "prctl");
   check(prctl(PR_SET_TSC, PR_TSC_SIGSEGV), "PR_SET_TSC");
   if (guest.traps_cpuid) check(syscall(SYS_arch_prctl, ARCH_SET_CPUID, 0), "ARCH_SET_CPUID");
   sigset_t none;
@@ -102,6 +104,7 @@ void map_regions(const Region *layout, size_t count) {
     if (!is_owned(region)) continue;
     map(region, watched_protection(region->protection));
     if (region->is_huge) INJECT(threads, madvise, region->start, size_of(region), MADV_HUGEPAGE); // may be unsupported
+    if (region->is_never_huge) INJECT(threads, madvise, region->start, size_of(region), MADV_NOHUGEPAGE);
     if (region->is_locked) MUST_INJECT(threads, mlock2, region->start, region->end - region->start, MLOCK_ONFAULT);
   }
 }

@@ -34,7 +34,7 @@ void repeat_memory_call(const Thread *thread, const Message *message) {
            to = call.arguments[MEMORY_NEW_START];
   Registers checked = {.orig_rax = call.number};
   set_call_argument(&checked, MEMORY_ADVICE, call.arguments[MEMORY_ADVICE]);
-  if (!is_memory_call(&checked)) fail("system call %lu is no memory call", call.number);
+  if (!is_memory_call(&checked) && !sets_page_size(&checked)) fail("system call %lu is no memory call", call.number);
   if (call.number == SYS_mmap || call.number == SYS_mprotect)
     call.arguments[MEMORY_PROTECTION] = watched_protection(call.arguments[MEMORY_PROTECTION]);
   // Pages that move are new to the checkpoint, and some kernels would keep them marked as unchanged.
@@ -44,6 +44,7 @@ void repeat_memory_call(const Thread *thread, const Message *message) {
   guest.memory_allowance--;
   if (result == -EFAULT && call.number == SYS_mremap)
     result = grow_in_parts(thread, from, size, call.arguments[MEMORY_NEW_SIZE], to);
+  if (result == -EINVAL && sets_page_size(&checked)) return; // this kernel lacks huge pages
   // The original has got the same error for a range with a hole.
   if (result == -ENOMEM && (call.number == SYS_mprotect || call.number == SYS_madvise)) return;
   check_call(result, "a change of the memory map");
@@ -52,6 +53,7 @@ void repeat_memory_call(const Thread *thread, const Message *message) {
 // Skips pages that are lent already: their message is on its way.
 void lend(uint64_t start, uint64_t size) {
   static uint8_t data[MEGABYTE];
+  report_break(threads, true); // another process is reading, if the break lags
   for (uint64_t end = end_of_owned(start, start + MIN(size, sizeof data)); start < end; start += PAGE) {
     size_t wanted = 0;
     while (start + wanted < end && !has_twin(start + wanted)) wanted += PAGE;

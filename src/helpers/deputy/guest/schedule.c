@@ -14,7 +14,7 @@
 #define REQUIRED_DIVISOR 4
 #define PREFERRED_DIVISOR 10
 // A stay begins with this much time for such checkpoints.
-#define REQUIRED_CREDIT (3 * SECOND / 2)
+#define REQUIRED_CREDIT SECOND
 #define PREFERRED_CREDIT (SECOND / 4)
 // Unused time is saved up to this much, and for two copies of the whole memory.
 #define BURST SECOND
@@ -76,7 +76,7 @@ bool try_checkpoint(void) {
     // The home then replays its log, which needs no second copy of these pages.
     if (protection == PROTECTION_REQUIRED && guest.exposed_until == 0) fail(NO_MEMORY_FOR_CHECKPOINT);
     end_protection();
-  } else if (is_forced && cost_ns > credit_ns) {
+  } else if (is_forced && 2 * cost_ns > credit_ns) { // the return after it would take as long again
     reduce_cost();
   }
   if (protection == PROTECTION_NONE) return false;

@@ -76,6 +76,28 @@ static void follow_exit(Thread *thread, const Registers *call) {
   }
 }
 
+static bool handle_event(int flags, bool is_freezing);
+
+// Handles the events of a followed process meanwhile.
+static void wait_for_main_to_take_signals(bool is_followed) {
+  int64_t deadline = clock_ns(CLOCK_MONOTONIC) + MAX_HEAD_START;
+  while (is_main_thread_signalled() && clock_ns(CLOCK_MONOTONIC) < deadline)
+    if (!is_followed || !handle_event(WNOHANG, false)) usleep(HEAD_START_POLL_US);
+}
+
+// Leaves the signal that a worker has stopped with to the main thread, and lets the worker go on.
+static void pass_signal_to_main(Thread *thread, int signal, bool is_freezing) {
+  pid_t tid = thread->tid; // the table of threads may change
+  bool is_stopped = requeue_signal(thread, signal).kind == STOP_GROUP;
+  if (is_freezing) {
+    resume(thread, PTRACE_INTERRUPT, 0);
+  } else if (!is_stopped) {
+    resume(threads, PTRACE_INTERRUPT, 0);
+    wait_for_main_to_take_signals(true);
+  }
+  ptrace(is_stopped ? PTRACE_LISTEN : PTRACE_SYSCALL, tid, 0, 0);
+}
+
 static void handle_stop(Thread *thread, Stop stop, bool is_freezing) {
   Registers registers;
   if (stop.kind == STOP_NONE || ptrace(PTRACE_GETREGS, thread->tid, 0, &registers) < 0) return;
@@ -86,6 +108,9 @@ static void handle_stop(Thread *thread, Stop stop, bool is_freezing) {
     follow_entry(thread, &registers);
   } else if (stop.kind == STOP_EXIT && !stop.is_foreign && has_seen_away_time) {
     follow_exit(thread, &registers);
+  } else if (stop.kind == STOP_SIGNAL && has_taken_from_main(thread, stop.signal)) {
+    undo_interruption(thread, registers);
+    return pass_signal_to_main(thread, stop.signal, is_freezing);
   } else if (stop.kind == STOP_SIGNAL) { // a tracee gets ignored signals too
     if (has_handler(stop.signal)) set_registers(thread, repeatable(registers));
     else undo_interruption(thread, registers);
@@ -255,9 +280,7 @@ static void restore_rseq(Thread *thread) {
 static void release_main_thread(bool is_followed) {
   threads->state = RUNNING;
   resume(threads, is_followed ? PTRACE_SYSCALL : PTRACE_DETACH, 0);
-  int64_t deadline = clock_ns(CLOCK_MONOTONIC) + MAX_HEAD_START;
-  while (is_main_thread_signalled() && clock_ns(CLOCK_MONOTONIC) < deadline)
-    if (!is_followed || !handle_event(WNOHANG, false)) usleep(HEAD_START_POLL_US);
+  wait_for_main_to_take_signals(is_followed);
 }
 
 // Lets the frozen threads run at home, with the registers of their contexts.

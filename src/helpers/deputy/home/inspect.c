@@ -177,6 +177,7 @@ static void add_region(const char *heading, const char *flags, uint64_t shared_b
   region.is_special = is_special(heading + name, flags);
   region.is_heap = strcmp(heading + name, "[heap]") == 0;
   region.is_huge = strstr(flags, " hg") != NULL;
+  region.is_never_huge = strstr(flags, " nh") != NULL;
   region.is_data_file = region.inode != 0 && !is_installed(heading + name);
   region.is_inherited = is_inherited(&region, heading + name, shared_bytes);
   if (region.is_inherited) region.kind = REGION_DATA;
@@ -238,6 +239,7 @@ Setup describe_process(void) {
   // Every trip compares these pages, so a large environment is left out.
   uint64_t start = PAGE_DOWN(stat_field(48)), end = PAGE_UP(stat_field(49)), environment_end = PAGE_UP(stat_field(51));
   setup.command_line = (Range){start, environment_end - end <= MAX_ENVIRONMENT_BYTES ? environment_end : end};
+  setup.has_no_huge_pages = strstr(read_proc(process_id, "status"), "\nTHP_enabled:\t0") != NULL;
   setup.nice = getpriority(PRIO_PROCESS, process_id);
   for (int entry = 0; entry < VDSO_COUNT; entry++) setup.vdso[entry] = vdso_entry(names[entry]);
   return setup;

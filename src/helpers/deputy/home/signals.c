@@ -109,12 +109,13 @@ bool would_dump_core(int signal) {
 }
 
 // Puts back the signal that the thread is about to receive: the kernel does so if it has been blocked meanwhile.
-void requeue_signal(Thread *thread, int signal) {
+Stop requeue_signal(Thread *thread, int signal) {
   block_signals(thread, SIGNAL_BIT(signal));
   trace(thread, PTRACE_INTERRUPT, 0, 0);
   trace(thread, PTRACE_SYSCALL, 0, signal);
-  wait_for_stop(thread);
+  Stop stop = wait_for_stop(thread);
   unblock_signals(thread);
+  return stop;
 }
 
 bool is_asked_to_end(const Thread *thread) { return (pending_signals(thread) & caught & ENDING) != 0; }
@@ -125,6 +126,15 @@ static uint64_t pending_for_main(void) {
   if (sscanf(status_field(threads, "\nShdPnd:"), "%lx SigBlk: %lx", &pending, &blocked) != 2)
     fail("its pending signals cannot be read");
   return pending & ~blocked;
+}
+
+// Returns true if a worker is about to take a signal that a user has sent to the process. Linux passes over a main
+// thread that is stopped in a system call.
+bool has_taken_from_main(const Thread *thread, int signal) {
+  siginfo_t info;
+  if (thread == threads || !(SIGNAL_BIT(signal) & AWAITED) || !has_handler(signal)) return false;
+  trace(thread, PTRACE_GETSIGINFO, 0, (uint64_t)&info);
+  return (info.si_code == SI_USER || info.si_code == SI_KERNEL) && !(status_mask("\nSigBlk:") & SIGNAL_BIT(signal));
 }
 
 bool is_main_thread_signalled(void) { return (pending_for_main() & caught) != 0; }

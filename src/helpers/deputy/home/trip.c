@@ -21,6 +21,7 @@
 #include "../call-table.h"
 #include "../link.h"
 #include "../linux.h"
+#include "../memory.h"
 #include "../registers.h"
 #include "../twins.h"
 #include "clocks.h"
@@ -210,6 +211,7 @@ static void end_call(Thread *thread) {
   update_delegations(call);
   if (call->orig_rax == SYS_open || call->orig_rax == SYS_openat) follow_open(call->rax, open_flags(call));
   if (call->orig_rax == SYS_rt_sigaction) follow_new_handler();
+  if (sets_page_size(call) && call->rax == 0) send_memory_call(thread, SYS_madvise, (uint64_t[6])CALL_ARGUMENTS(call));
   // Runtimes signal their own threads to collect garbage, and wait for them.
   if (call->orig_rax == SYS_tgkill) alert(find_thread(call_argument(call, 1))); // tgkill(pid, tid)
   // An interrupted call may have a signal mask of its own, as ppoll has.
