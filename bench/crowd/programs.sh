@@ -32,7 +32,7 @@ prepare) prepare ;;
 argon2) echo secret | argon2 saltsalt -id -m 18 -t 10 -r ;;
 bc) echo 'scale = 2400; 4 * a(1)' | bc -l ;;
 bzip2) bzip2 -c table part ;;
-cadical) cadical -q formula || (($? == 10 || $? == 20)) ;;
+cadical) cadical -q -c 100000 formula || (($? == 10 || $? == 20)) ;;
 convert) magick scan.jpg -resize 120% -sharpen 0x2 -resize 800x600 -strip ppm:- ;;
 ffmpeg) ffmpeg -nostdin -v error -f lavfi -i testsrc2=d=5:s=1280x720 -c:v libx264 -threads 3 -f h264 - ;;
 flac) flac --totally-silent -8 -e -c take.wav ;;

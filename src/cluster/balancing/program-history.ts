@@ -20,6 +20,11 @@ const rest = { perLoss: 50, maxFirstMs: 30_000, maxMs: 1_200_000 };
 const trials = { first: 2, afterLoss: 1, ms: 2000 };
 /** A trial of a process with this much memory can lose seconds, so only one leaves within `ms`. */
 const costlyTrial = { fromBytes: 200e6, ms: 60_000 };
+/**
+ * A move that does not pay has frozen its process for nothing. Until a program is seen to gain, it risks only `freeMs`
+ * of real time and this share of its CPU time. Threads often cannot be protected, and their memory then comes back.
+ */
+const risks = { msPerByte: 1e-5, share: 0.1, alone: { copies: 1, freeMs: 1500 }, threads: { copies: 2, freeMs: 600 } };
 
 /** A process at home. */
 export interface Outlook {
@@ -30,6 +35,8 @@ export interface Outlook {
   readonly memory?: number;
   /** Its recent system calls for each millisecond. */
   readonly callRate: number;
+  /** Undefined if its user wants it spread. */
+  readonly risk?: { readonly hasThreads: boolean } | undefined;
 }
 
 /** Why a process should not leave now. */
@@ -37,6 +44,7 @@ export type Objection =
   | { readonly kind: 'loss'; readonly stay: StayTimes; readonly restMs: number }
   | { readonly kind: 'calls'; readonly callRate: number }
   | { readonly kind: 'short'; readonly remainingMs: number; readonly departureMs: number }
+  | { readonly kind: 'risk'; readonly lossMs: number; readonly untilMs: number }
   | { readonly kind: 'young' | 'trial' };
 
 const assumedDepartureMs = (bytes: number): number => assumedDeparture.fixedMs + assumedDeparture.msPerByte * bytes;
@@ -64,7 +72,7 @@ export class ProgramHistory {
     return this.predictedMs(usedMs) ?? Math.max(usedMs, this.runsMs.length < minRuns ? this.longestMs : 0);
   }
 
-  objection({ usedMs, bytes, memory = bytes, callRate }: Outlook, now: number): Objection | undefined {
+  objection({ usedMs, bytes, memory = bytes, callRate, risk }: Outlook, now: number): Objection | undefined {
     if (this.lostStay !== undefined && this.restMs > 0)
       return { kind: 'loss', stay: this.lostStay, restMs: this.restMs };
     const savedShare = maxHomeShare - callRate * tripMs;
@@ -76,6 +84,12 @@ export class ProgramHistory {
       return { kind: 'young' };
     if (remainingMs !== undefined && savedShare * remainingMs < 2 * departureMs)
       return { kind: 'short', remainingMs, departureMs };
+    if (risk !== undefined && !this.isProven) {
+      const { copies, freeMs } = risk.hasThreads ? risks.threads : risks.alone;
+      const lossMs = copies * risks.msPerByte * bytes;
+      const untilMs = (lossMs - freeMs) / risks.share;
+      if (usedMs + (remainingMs ?? 0) < untilMs) return { kind: 'risk', lossMs, untilMs };
+    }
     const isCostly = memory >= costlyTrial.fromBytes;
     const waitMs = isCostly ? costlyTrial.ms : trials.ms;
     const running = [...this.onTrial.values()].filter((began) => now - began < waitMs).length;

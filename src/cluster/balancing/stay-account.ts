@@ -11,6 +11,11 @@ const loadingMs = 400;
 const idleDeputyCpus = 0.02;
 /** A stay may lose this part of its gain in a phase of many system calls, up to a limit. */
 const tolerance = { shareOfGain: 0.25, maxMs: 10_000 };
+/**
+ * A guest may be slower than it was at home by this factor, and fall behind by `maxMs` beyond that. Its CPU may be the
+ * faster one, so no higher share of a CPU than `maxShare` is expected of it.
+ */
+const lag = { factor: 1.05, maxMs: 1000, maxShare: 0.75 };
 
 /** The totals of a stay. `homeMs` includes the departure, and at last the return. */
 export interface StayTimes {
@@ -19,6 +24,8 @@ export interface StayTimes {
   readonly awayMs: number;
   /** The CPU time that being away has taken from the program, whatever the cause. */
   readonly lostMs?: number;
+  /** The real time in which the program has run, or waited for trips. */
+  readonly busyMs?: number;
 }
 
 const lostAfterLoading = ({ lostMs = 0 }: StayTimes): number => Math.max(0, lostMs - loadingMs);
@@ -31,8 +38,12 @@ export class StayAccount {
   private bestGainMs: number;
   private hasFailed = false;
   private updatedAt: number;
+  private readonly homeShare: number;
+  private lagMs = 0;
 
-  constructor(departureMs: number, now: number) {
+  /** `homeShare`: the part of a CPU that the process got when it left. */
+  constructor(departureMs: number, now: number, homeShare = 0) {
+    this.homeShare = Math.min(homeShare, lag.maxShare);
     this.departureMs = departureMs;
     this.times = { homeMs: departureMs, awayMs: 0 };
     this.gainMs = -departureMs;
@@ -52,6 +63,7 @@ export class StayAccount {
     // The allowance for loading is withdrawn from a stay that fails, so that its program rests for longer.
     if (this.isLosing && !this.hasFailed) this.gainMs -= maxHomeShare * Math.min(times.lostMs ?? 0, loadingMs);
     this.hasFailed ||= this.isLosing;
+    this.addLag((times.busyMs ?? 0) - (this.times.busyMs ?? 0), times.awayMs - this.times.awayMs);
     this.times = times;
     this.updatedAt = now;
   }
@@ -61,9 +73,22 @@ export class StayAccount {
     return this.gainMs + this.departureMs >= minSampleMs / 2;
   }
 
-  /** True if it has lately lost more than a return would cost. */
+  /** True if it has saved its home CPU time, without making the program slower. */
+  get hasPaid(): boolean {
+    return this.gainMs > 0 && this.lagMs <= lag.maxMs;
+  }
+
+  /** True if it has lately lost more than a return would cost, or is slower than it was at home. */
   get isLosing(): boolean {
     const toleratedMs = Math.min(tolerance.maxMs, tolerance.shareOfGain * this.bestGainMs);
-    return this.bestGainMs - this.gainMs > Math.max(minSampleMs, this.departureMs, toleratedMs);
+    return (
+      this.lagMs > lag.maxMs || this.bestGainMs - this.gainMs > Math.max(minSampleMs, this.departureMs, toleratedMs)
+    );
+  }
+
+  /** The time that it has won excuses a slow phase, up to a limit. */
+  private addLag(busyMs: number, workMs: number): void {
+    if (this.homeShare === 0 || this.lagMs > lag.maxMs) return;
+    this.lagMs = Math.max(-tolerance.maxMs, this.lagMs + busyMs - (lag.factor * workMs) / this.homeShare);
   }
 }

@@ -26,6 +26,17 @@ describe('a stay', () => {
     ]);
   });
 
+  test('is losing once its trips have made the program a second slower than its share of a CPU at home', () => {
+    const verdicts = (busyMs: number, homeShare: number) => {
+      const account = new StayAccount(50, 0, homeShare);
+      account.update({ homeMs: 100, awayMs: 2000, busyMs }, busyMs);
+      return [account.isLosing, account.hasPaid];
+    };
+    expect(verdicts(5000, 0.5)).toEqual([false, true]);
+    expect(verdicts(5500, 0.5)).toEqual([true, false]);
+    expect(verdicts(5500, 0.25)).toEqual([false, true]);
+  });
+
   test('outlasts a burst of calls after a long gain, but not an endless one', () => {
     const account = stay(1000, 3_600_000);
     account.update({ homeMs: 6000, awayMs: 3_600_000 }, 5000);
@@ -125,4 +136,23 @@ describe('a program', () => {
     history.noteEnd(stay(400, 0));
     expect(verdict(history)).toBeUndefined();
   });
+});
+
+test('a large process risks a first move only when it has computed for long, and one with threads even later', () => {
+  const history = new ProgramHistory();
+  const at = (usedMs: number, bytes: number, hasThreads: boolean) =>
+    verdict(history, { usedMs, bytes, risk: { hasThreads } });
+  expect([at(2000, 100e6, false), at(2000, 400e6, false), at(30_000, 400e6, false)]).toEqual([
+    undefined,
+    'risk',
+    undefined,
+  ]);
+  expect([at(2000, 20e6, true), at(2000, 100e6, true), at(15_000, 100e6, true)]).toEqual([
+    undefined,
+    'risk',
+    undefined,
+  ]);
+  expect(verdict(history, { usedMs: 5000, bytes: 400e6 })).toBeUndefined();
+  history.noteProgress(stay(100, 5000));
+  expect(at(5000, 400e6, true)).toBeUndefined();
 });

@@ -370,7 +370,7 @@ export class Adoptions {
       ? 'this node is short of memory, but moving it would free none: its protection needs a copy here'
       : undefined;
     const threads = this.busy.isCostlyToProtect(one)
-      ? 'it has several busy threads and makes regular system calls, so its protection would take too much time'
+      ? 'it has several active threads and makes regular system calls, so its protection would take too much time'
       : undefined;
     const isSlowAway = one.tripRatio() >= notableTripRatio;
     const trips = isSlowAway

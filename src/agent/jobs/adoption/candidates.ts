@@ -17,8 +17,6 @@ import { YoungProcesses } from './young-processes.ts';
 
 /** Below this rate, in bytes per second, no process is busy with another node's files. */
 const minNetworkRate = 500_000;
-/** From this demand in CPUs, a process has several busy threads. */
-const severalThreadsCpus = 1.5;
 
 export interface CandidatesOptions {
   readonly which: AdoptMode;
@@ -125,9 +123,9 @@ export class Candidates {
     return needsConsent ? consentedNodes(one.consent()) : undefined;
   }
 
-  /** With several busy threads, each system call needs a checkpoint. */
-  isCostlyToProtect(one: AdoptedProcess): boolean {
-    return this.hasBusyThreads(one) && one.prospect.makesRegularCalls() === true;
+  /** With several active threads, each system call needs a checkpoint. */
+  isCostlyToProtect({ prospect: { recent } }: AdoptedProcess): boolean {
+    return recent.hasActiveThreads() && recent.makesRegularCalls() === true;
   }
 
   /** Returns true if none of the nodes that may have a process is up. */
@@ -145,7 +143,7 @@ export class Candidates {
     const { steady = 0, data } = this.scanner.activityOf(process.pid) ?? {};
     // A move for memory or to files need not save CPU time.
     const mustPay = !this.isShortOfMemory && data === undefined;
-    const objection = mustPay ? one.prospect.objection(process, job?.hint === 'cpu') : undefined;
+    const objection = mustPay ? one.prospect.objection(process, job?.hint === 'cpu', job !== undefined) : undefined;
     if (objection?.kind === 'loss') return holdFor(objection);
     const restMs = one.backoffUntil - this.node.now();
     if (restMs > 0) return { message: `the balancer reconsiders it in ${Math.ceil(restMs / 1000)} s` };
@@ -157,7 +155,8 @@ export class Candidates {
     const unfit = one.unfitNodes();
     if (unfit.size > 0 && this.node.others().every((node) => unfit.has(node)))
       return { message: 'no other node can run it', isUnsuited: true };
-    if (objection === undefined && this.hasBusyThreads(one) && one.prospect.makesRegularCalls() === undefined)
+    const { recent } = one.prospect;
+    if (mustPay && objection === undefined && recent.threadCount > 1 && recent.makesRegularCalls() === undefined)
       return { message: 'the agent is still counting the system calls of its threads', isBrief: true };
     return objection && holdFor(objection);
   }
@@ -189,10 +188,6 @@ export class Candidates {
       avoided: new Set(one.unfitNodes().keys()),
       recalled: false,
     };
-  }
-
-  private hasBusyThreads(one: AdoptedProcess): boolean {
-    return (this.activityOf(one)?.cpu ?? 0) >= severalThreadsCpus;
   }
 
   /** The node's load is a second old, and may be that of processes which have ended or left since. */

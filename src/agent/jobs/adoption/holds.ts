@@ -38,6 +38,12 @@ export function holdFor(objection: NonNullable<ReturnType<Prospect['objection']>
           `which is too little for a move that costs ${Math.round(objection.departureMs)} ms`,
         isUnsuited: true,
       };
+    case 'risk':
+      return {
+        message:
+          `a first move of this program could cost it ${Math.ceil(objection.lossMs / 1000)} s, so the balancer waits until ` +
+          `it has computed for ${Math.ceil(objection.untilMs / 1000)} s; start it with mosrun to have it leave sooner`,
+      };
     case 'young':
       return { message: 'it has not yet computed for long enough to be worth the cost of a move', isBrief: true };
     case 'trial':

@@ -5,20 +5,16 @@ import { errorMessage } from '../../../base/errors.ts';
 import type { Objection } from '../../../cluster/balancing/program-history.ts';
 import { StayAccount } from '../../../cluster/balancing/stay-account.ts';
 import type { ThisNode } from '../node/this-node.ts';
-import { ifExists, readTextOrEmpty } from '../proc/processes.ts';
 import { isRunning } from './deputy-program.ts';
 import type { PlainProcess } from './plain-process.ts';
 import { newProgram, type Program } from './programs.ts';
+import { RecentWork } from './recent-work.ts';
 import type { DeputyStatus } from './state-files.ts';
 
 /** The agent's own CPU time for one stay. */
 const agentMs = 25;
-/** The rate of system calls is measured over at least this much CPU time. */
-const minCallSampleMs = 30;
 /** A program has started once it has loaded no library for this part of the CPU time before, or for `maxMs`. */
 const startUp = { share: 1 / 3, maxMs: 500 };
-/** Calls are regular from this many, and this many a second, over the latest `windowMs` of CPU time. */
-const regular = { calls: 3, perMs: 5 / 1000, windowMs: 2000, knownAfterMs: 300 };
 /** Only for a larger process is it worth asking how much memory it shares with its siblings. */
 const minSharingBytes = 64e6;
 
@@ -29,6 +25,7 @@ export class Prospect {
   /** Until it is identified, the process has a program to itself. */
   program = newProgram();
   isIdentified = false;
+  readonly recent = new RecentWork();
   /** The account of the current stay, if the balancer has chosen that to relieve this node's CPUs. */
   account: StayAccount | undefined;
 
@@ -39,14 +36,11 @@ export class Prospect {
   /** Its CPU time on all nodes, when it was last seen. */
   private usedMs = 0;
   private code: { readonly bytes: number; readonly loadedAtMs: number } | undefined;
-  private calls = { count: 0, atMs: 0, rate: 0 };
-  /** Its counts of calls since it has last loaded a library, as far as they lie in the window. */
-  private recentCalls: readonly { readonly count: number; readonly atMs: number }[] = [];
   private hasStayed = false;
   private unjudged: StayAccount | undefined;
   /** The account of its last stay, and the CPU time of that stay's deputy when it was last seen. */
   private traced: { readonly account: StayAccount; readonly deputyMs?: number } | undefined;
-  private trial: { readonly job: string; readonly bytes: number } | undefined;
+  private trial: { readonly job: string; readonly bytes: number; readonly cpuShare: number | undefined } | undefined;
 
   constructor(node: Pick<ThisNode, 'now' | 'log'>, programOf: (process: PlainProcess) => Promise<Program>) {
     this.node = node;
@@ -61,30 +55,23 @@ export class Prospect {
     if (process.libraryBytes !== this.code?.bytes) {
       const isInherited = this.code === undefined && process.isForked;
       this.code = { bytes: process.libraryBytes, loadedAtMs: isInherited ? 0 : usedMs };
-      this.recentCalls = [];
+      this.recent.restart();
     }
-    if (usedMs - this.calls.atMs < minCallSampleMs) return;
-    const count = countReadsAndWrites(process.pid);
-    this.calls = { count, atMs: usedMs, rate: Math.max(0, count - this.calls.count) / (usedMs - this.calls.atMs) };
-    const inWindow = this.recentCalls.filter(({ atMs }) => usedMs - atMs <= regular.windowMs);
-    this.recentCalls = [...(inWindow.length > 0 ? inWindow : this.recentCalls.slice(-1)), this.calls];
+    this.recent.sample(process.pid, usedMs);
   }
 
-  /** Returns undefined until it has been watched for long enough. */
-  makesRegularCalls(): boolean | undefined {
-    const [first = this.calls] = this.recentCalls;
-    const [calls, spanMs] = [this.calls.count - first.count, this.calls.atMs - first.atMs];
-    if (spanMs < regular.knownAfterMs) return undefined;
-    return calls >= Math.max(regular.calls, regular.perMs * spanMs);
-  }
-
-  /** Returns why it should not leave now. `ignoresCalls`: mosrun -c. */
-  objection(process: PlainProcess, ignoresCalls: boolean): Objection | { readonly kind: 'starting' } | undefined {
+  /** Returns why it should not leave now. `ignoresCalls`: mosrun -c. `isRequested`: any mosrun. */
+  objection(
+    process: PlainProcess,
+    ignoresCalls: boolean,
+    isRequested = false,
+  ): Objection | { readonly kind: 'starting' } | undefined {
     const outlook = {
       usedMs: this.usedMs,
       bytes: this.bytesOf(process),
       memory: process.memory,
-      callRate: ignoresCalls ? 0 : this.calls.rate,
+      callRate: ignoresCalls ? 0 : this.recent.callRate,
+      risk: isRequested ? undefined : { hasThreads: this.recent.hasActiveThreads() },
     };
     const objection = this.program.history.objection(outlook, this.node.now());
     const { loadedAtMs = 0 } = this.code ?? {};
@@ -99,7 +86,7 @@ export class Prospect {
 
   /** Has the next stay judged. */
   beginTrial(job: string, process: PlainProcess): void {
-    this.trial = { job, bytes: this.bytesOf(process) };
+    this.trial = { job, bytes: this.bytesOf(process), cpuShare: this.recent.cpuShare() };
     this.program.history.beginTrial(job, this.node.now());
   }
 
@@ -108,11 +95,12 @@ export class Prospect {
     const { hasLeft, cpuMs, workMs = cpuMs, lostMs = 0, homeCpuMs, departureCpuMs } = status;
     if (this.trial === undefined || !hasLeft || homeCpuMs === undefined || departureCpuMs === undefined) return;
     const { history } = this.program;
+    const busyMs = cpuMs + status.overheadMs;
     if (this.account === undefined) {
-      this.account = new StayAccount(agentMs + departureCpuMs, this.node.now());
+      this.account = new StayAccount(agentMs + departureCpuMs, this.node.now(), this.trial.cpuShare);
       history.noteDeparture(this.trial.bytes, this.account.departureMs);
     }
-    this.account.update({ homeMs: agentMs + homeCpuMs, awayMs: workMs, lostMs }, this.node.now());
+    this.account.update({ homeMs: agentMs + homeCpuMs, awayMs: workMs, lostMs, busyMs }, this.node.now());
     history.noteAge(this.usedMs + cpuMs);
     history.noteProgress(this.account);
   }
@@ -124,14 +112,15 @@ export class Prospect {
     this.usedMs += awayMs;
     this.trial = undefined;
     this.account = undefined;
-    this.traced = account && { account };
+    const traced = account ?? this.traced?.account;
+    this.traced = traced && { account: traced };
     if (account === undefined) return false;
-    if (ending === 'interrupted') return account.gainMs > 0;
+    if (ending === 'interrupted') return account.hasPaid;
     // Many programs come home just once, as to start their threads. That stay is judged together with the next.
     if (ending === 'returned' && !this.hasStayed) this.unjudged = account;
     else this.judge(account);
     this.hasStayed = true;
-    return this.unjudged !== undefined || account.gainMs > 0;
+    return this.unjudged !== undefined || account.hasPaid;
   }
 
   /** Charges the last stay for a deputy that goes on tracing the process at home, which loses as much time again. */
@@ -141,7 +130,7 @@ export class Prospect {
     this.traced = { account, deputyMs };
     if (deputyMs === beforeMs) return;
     account.update({ ...account.times, homeMs: account.times.homeMs + 2 * (deputyMs - beforeMs) }, this.node.now());
-    this.program.history.noteEnd(account);
+    if (account.isLosing) this.program.history.noteEnd(account);
   }
 
   noteExit(): void {
@@ -171,12 +160,6 @@ export class Prospect {
         this.node.log('debug', 'adoption.unnamed', { pid: process.pid, reason: errorMessage(error) });
     }
   }
-}
-
-/** Linux counts no other system calls: proc_pid_io(5). */
-function countReadsAndWrites(pid: number): number {
-  const text = ifExists(() => readTextOrEmpty(`/proc/${pid}/io`)) ?? '';
-  return [...text.matchAll(/^sysc[rw]: (\d+)$/gm)].reduce((sum, [, count]) => sum + Number(count), 0);
 }
 
 /** Returns the other processes' part of the memory that it has inherited by fork: proc_pid_smaps(5). */

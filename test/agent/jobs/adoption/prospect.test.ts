@@ -65,7 +65,7 @@ test('calls count as regular only while they go on', async () => {
   async function verdictAt(usedMs: number, echoes: number): Promise<boolean | undefined> {
     await echo(echoes);
     prospect.observe(cat, usedMs, () => {});
-    return prospect.makesRegularCalls();
+    return prospect.recent.makesRegularCalls();
   }
   const verdicts = [await verdictAt(100, 0), await verdictAt(200, 5), await verdictAt(500, 5)];
   verdicts.push(await verdictAt(3000, 20), await verdictAt(4000, 0));

@@ -1,0 +1,85 @@
+// Measures how a busy process at home has worked lately: its calls, its threads, and its share of a CPU. All times are
+// milliseconds. See proc_pid_io(5) and sched-stats.rst.
+import { ifExists, numbersIn, readTextOrEmpty } from '../proc/processes.ts';
+
+/** Two samples are at least this much CPU time apart. */
+const minSampleMs = 30;
+/** The samples cover this much CPU time, and tell nothing before `knownAfterMs`. */
+const span = { windowMs: 2000, knownAfterMs: 300 };
+/** Calls are regular from this many, and this many a second. */
+const regular = { calls: 3, perMs: 5 / 1000 };
+
+interface Sample {
+  readonly usedMs: number;
+  readonly calls: number;
+  /** By thread id, the time on a CPU and waiting for one. */
+  readonly threads: ReadonlyMap<number, { readonly ranMs: number; readonly waitedMs: number }>;
+}
+
+export class RecentWork {
+  /** The reads and writes for each millisecond between the last two samples. */
+  callRate = 0;
+  private latest: Sample = { usedMs: 0, calls: 0, threads: new Map() };
+  private window: readonly Sample[] = [];
+
+  sample(pid: number, usedMs: number): void {
+    const before = this.latest;
+    if (usedMs - before.usedMs < minSampleMs) return;
+    this.latest = { usedMs, calls: countReadsAndWrites(pid), threads: readThreads(pid) };
+    this.callRate = Math.max(0, this.latest.calls - before.calls) / (usedMs - before.usedMs);
+    const recent = this.window.filter((each) => usedMs - each.usedMs <= span.windowMs);
+    this.window = [...(recent.length > 0 ? recent : this.window.slice(-1)), this.latest];
+  }
+
+  /** Forgets what the process has done so far, as while it was loading libraries. */
+  restart(): void {
+    this.window = [];
+  }
+
+  get threadCount(): number {
+    return this.latest.threads.size;
+  }
+
+  /** Returns undefined until it has been watched for long enough. */
+  makesRegularCalls(): boolean | undefined {
+    const [first = this.latest] = this.window;
+    const spanMs = this.latest.usedMs - first.usedMs;
+    if (spanMs < span.knownAfterMs) return undefined;
+    return this.latest.calls - first.calls >= Math.max(regular.calls, regular.perMs * spanMs);
+  }
+
+  /** Returns true if more than one thread has run, even if they take turns. */
+  hasActiveThreads(): boolean {
+    return this.growth().filter(({ ranMs }) => ranMs > 0).length > 1;
+  }
+
+  /** Returns the part of the CPU time that its threads have wanted and got, or undefined before two samples. */
+  cpuShare(): number | undefined {
+    const threads = this.growth();
+    const ranMs = threads.reduce((sum, each) => sum + each.ranMs, 0);
+    return ranMs > 0 ? ranMs / threads.reduce((sum, each) => sum + each.waitedMs, ranMs) : undefined;
+  }
+
+  private growth() {
+    const [first = this.latest] = this.window;
+    return Array.from(this.latest.threads, ([tid, { ranMs, waitedMs }]) => {
+      const before = first.threads.get(tid);
+      return { ranMs: ranMs - (before?.ranMs ?? 0), waitedMs: waitedMs - (before?.waitedMs ?? 0) };
+    });
+  }
+}
+
+/** Linux counts no other system calls. */
+function countReadsAndWrites(pid: number): number {
+  const text = ifExists(() => readTextOrEmpty(`/proc/${pid}/io`)) ?? '';
+  return [...text.matchAll(/^sysc[rw]: (\d+)$/gm)].reduce((sum, [, count]) => sum + Number(count), 0);
+}
+
+function readThreads(pid: number): Sample['threads'] {
+  return new Map(
+    numbersIn(`/proc/${pid}/task`).map((tid) => {
+      const [ranNs = 0, waitedNs = 0] = readTextOrEmpty(`/proc/${pid}/task/${tid}/schedstat`).split(' ').map(Number);
+      return [tid, { ranMs: ranNs / 1e6, waitedMs: waitedNs / 1e6 }];
+    }),
+  );
+}

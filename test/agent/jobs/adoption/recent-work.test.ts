@@ -1,0 +1,28 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { expect, onTestFinished, test } from 'vitest';
+import { RecentWork } from '../../../../src/agent/jobs/adoption/recent-work.ts';
+
+/** It echoes each line, for `both` through its second thread. */
+const echo = `
+import concurrent.futures, sys
+pool = concurrent.futures.ThreadPoolExecutor(1)
+for line in sys.stdin:
+    print(pool.submit(str.strip, line).result() if line == "both\\n" else line.strip(), flush=True)`;
+
+test('threads count as active while they take turns, and not while one only sleeps', async () => {
+  const child = spawn('python3', ['-c', echo]);
+  onTestFinished(() => void child.kill());
+  const recent = new RecentWork();
+  async function isActiveAfter(line: string, usedMs: number): Promise<boolean> {
+    child.stdin.write(`${line}\n`);
+    await once(child.stdout, 'data');
+    recent.sample(child.pid ?? 0, usedMs);
+    return recent.hasActiveThreads();
+  }
+  await isActiveAfter('both', 100);
+  expect(await isActiveAfter('both', 200)).toBe(true);
+  let round = 0;
+  await expect.poll(() => isActiveAfter('main', 3000 * ++round)).toBe(false);
+  expect(recent.threadCount).toBe(2);
+});
