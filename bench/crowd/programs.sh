@@ -38,7 +38,7 @@ ffmpeg) ffmpeg -nostdin -v error -f lavfi -i testsrc2=d=5:s=1280x720 -c:v libx26
 flac) flac --totally-silent -8 -e -c take.wav ;;
 g++) g++ -O1 -S -o - $sources/patterns.cc ;;
 gawk) gawk '{ sum[$1] += $2 } END { for (key in sum) total += sum[key] % 7; print total }' table table ;;
-git) git -C history -c pack.threads=2 repack -adFq --window=60 && git -C history log --format=%s ;;
+git) git -C history pack-objects -q --all --stdout --threads=2 --window=60 < /dev/null > history.pack && git -C history log --format=%s ;;
 go) ./trees 800 ;;
 gs) gs -q -r150 -sDEVICE=png16m -o - -c '/Times-Roman 9 selectfont 28 { 20 9 760 { dup 20 exch moveto 20 { dup 9 string cvs show } repeat pop } for showpage } repeat' ;;
 gzip) gzip -9nc table ;;

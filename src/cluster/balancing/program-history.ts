@@ -21,10 +21,10 @@ const trials = { first: 2, afterLoss: 1, ms: 2000 };
 /** A trial of a process with this much memory can lose seconds, so only one leaves within `ms`. */
 const costlyTrial = { fromBytes: 200e6, ms: 60_000 };
 /**
- * A move that does not pay has frozen its process for nothing. Until a program is seen to gain, it risks only `freeMs`
- * of real time and this share of its CPU time. Threads often cannot be protected, and their memory then comes back.
+ * A move that does not pay has frozen its process for nothing, on both ways. Until a program is seen to gain, it risks
+ * only `freeMs` of real time and this share of its CPU time. Threads often cannot be protected, so they risk less.
  */
-const risks = { msPerByte: 1e-5, share: 0.1, alone: { copies: 1, freeMs: 1500 }, threads: { copies: 2, freeMs: 600 } };
+const risks = { msPerByte: 2e-5, share: 0.1, freeMs: { alone: 1800, threads: 600 } };
 
 /** A process at home. */
 export interface Outlook {
@@ -85,8 +85,8 @@ export class ProgramHistory {
     if (remainingMs !== undefined && savedShare * remainingMs < 2 * departureMs)
       return { kind: 'short', remainingMs, departureMs };
     if (risk !== undefined && !this.isProven) {
-      const { copies, freeMs } = risk.hasThreads ? risks.threads : risks.alone;
-      const lossMs = copies * risks.msPerByte * bytes;
+      const freeMs = risk.hasThreads ? risks.freeMs.threads : risks.freeMs.alone;
+      const lossMs = risks.msPerByte * bytes;
       const untilMs = (lossMs - freeMs) / risks.share;
       if (usedMs + (remainingMs ?? 0) < untilMs) return { kind: 'risk', lossMs, untilMs };
     }

@@ -15,7 +15,7 @@ const tolerance = { shareOfGain: 0.25, maxMs: 10_000 };
  * A guest may be slower than it was at home by this factor, and fall behind by `maxMs` beyond that. Its CPU may be the
  * faster one, so no higher share of a CPU than `maxShare` is expected of it.
  */
-const lag = { factor: 1.05, maxMs: 1000, maxShare: 0.75 };
+const lag = { factor: 1.05, maxMs: 600, maxShare: 0.75 };
 
 /** The totals of a stay. `homeMs` includes the departure, and at last the return. */
 export interface StayTimes {

@@ -26,13 +26,13 @@ describe('a stay', () => {
     ]);
   });
 
-  test('is losing once its trips have made the program a second slower than its share of a CPU at home', () => {
+  test('is losing once its trips have made the program slower than its share of a CPU at home', () => {
     const verdicts = (busyMs: number, homeShare: number) => {
       const account = new StayAccount(50, 0, homeShare);
       account.update({ homeMs: 100, awayMs: 2000, busyMs }, busyMs);
       return [account.isLosing, account.hasPaid];
     };
-    expect(verdicts(5000, 0.5)).toEqual([false, true]);
+    expect(verdicts(4600, 0.5)).toEqual([false, true]);
     expect(verdicts(5500, 0.5)).toEqual([true, false]);
     expect(verdicts(5500, 0.25)).toEqual([false, true]);
   });
@@ -142,7 +142,7 @@ test('a large process risks a first move only when it has computed for long, and
   const history = new ProgramHistory();
   const at = (usedMs: number, bytes: number, hasThreads: boolean) =>
     verdict(history, { usedMs, bytes, risk: { hasThreads } });
-  expect([at(2000, 100e6, false), at(2000, 400e6, false), at(30_000, 400e6, false)]).toEqual([
+  expect([at(2000, 80e6, false), at(2000, 400e6, false), at(70_000, 400e6, false)]).toEqual([
     undefined,
     'risk',
     undefined,
