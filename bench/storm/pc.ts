@@ -54,15 +54,15 @@ export class Pc {
     this.signal = signal;
   }
 
-  /** A PC that `losesPower` is switched off while it downloads the pack. One that `isSlow` always downloads it. */
-  async boot({ losesPower = false, isSlow = false } = {}): Promise<Outcome> {
+  /** A PC that `losesPower` is switched off while it downloads the pack. With `alwaysLoads` it asks no advice. */
+  async boot({ losesPower = false, alwaysLoads = false } = {}): Promise<Outcome> {
     try {
       const menu = await this.runFirmware();
       await this.persist('dhcp', () => this.lease('initramfs'));
       await this.report(menu, '/stage?stage=initramfs');
       await this.report(menu, `/modules?names=${nicModule}`);
       const offered = packUrl(menu);
-      const pack = offered !== undefined && (isSlow || !(await this.isAlone(offered))) ? offered : undefined;
+      const pack = offered !== undefined && (alwaysLoads || !(await this.isAlone(offered))) ? offered : undefined;
       if (pack !== undefined && losesPower) return await this.switchOffDuringDownload(pack);
       if (pack !== undefined) await this.downloadPack(pack, await this.fetchPieceList(pack));
       await this.report(menu, '/stage?stage=root');

@@ -53,7 +53,9 @@ export async function runStorm(side: Side, room: Room, options: StormOptions): P
     hosts.map(async (host, index) => {
       await delay(index * powerOnIntervalMs);
       const pc = new Pc(host, room, timeout.signal);
-      return { pc, outcome: await pc.boot({ losesPower: liar !== undefined && index % 3 === 1 }) };
+      const losesPower = liar !== undefined && index % 3 === 1;
+      // A single PC stands for the first of a room, which gets the pack from the server.
+      return { pc, outcome: await pc.boot({ losesPower, alwaysLoads: hosts.length === 1 }) };
     }),
   );
   const usage = meter.stop();
@@ -79,7 +81,7 @@ async function startLiar(host: Host, room: Room, signal: AbortSignal): Promise<L
 async function startSlowPc(host: Host, room: Room, signal: AbortSignal): Promise<void> {
   await room.network.slowDown(host);
   const pc = new Pc(host, room, signal);
-  const outcome = pc.boot({ isSlow: true });
+  const outcome = pc.boot({ alwaysLoads: true });
   while (!pc.reached.has('initramfs')) {
     const ended = await Promise.race([outcome, delay(100)]);
     if (ended?.kind === 'gave up') throw new Error(`the slow PC gave up: ${ended.reason}`);
