@@ -103,7 +103,7 @@ describe('every wired NIC driver', () => {
     if (hostRelease() !== release) symlinkSync(release, join(top, 'lib/modules', hostRelease()));
     const drivers = wiredNicDrivers(join(image.directory, 'root'), release, place);
     expect(drivers.map(({ name }) => name)).toEqual(expect.arrayContaining(['mlx4_en', 'ne2k_pci', 'asix', 'vmxnet3']));
-    const args = [top, 'modprobe', '-D', '-a', ...drivers.map(({ modalias }) => modalias)];
+    const args = [top, 'modprobe', '-D', '-a', ...new Set(drivers.map(({ modalias }) => modalias))];
     const { stdout, stderr } = spawnSync('chroot', args, { encoding: 'utf8' });
     expect(stderr).toBe('');
     const loaded = insertedModules(stdout)
@@ -111,11 +111,11 @@ describe('every wired NIC driver', () => {
       .map(nameOf);
     const present = readdirSync(join(top, 'lib/modules', release), { recursive: true, encoding: 'utf8' }).map(nameOf);
     for (const { name, modules, firmware } of drivers) {
-      expect(loaded, name).toContain(name);
-      expect(present, name).toEqual(expect.arrayContaining([...modules]));
+      expect.soft(loaded, name).toContain(name);
+      expect.soft(present, name).toEqual(expect.arrayContaining([...modules]));
       // The default image has no firmware.
-      expect(image.manifest.initramfs.lacksFirmware?.includes(name), name).toBe(firmware.length > 0);
-      for (const file of firmware) expect(debianPackageOf(file, image.manifest.suite), file).toBeDefined();
+      expect.soft(image.manifest.initramfs.lacksFirmware?.includes(name), name).toBe(firmware.length > 0);
+      for (const file of firmware) expect.soft(debianPackageOf(file, image.manifest.suite), file).toBeDefined();
     }
     // Several drivers claim an RTL8139, and QEMU's USB NIC. They must get it in the same order as with udev.
     for (const alias of [

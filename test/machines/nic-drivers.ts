@@ -12,6 +12,8 @@ export interface NicDriver {
   readonly firmware: readonly string[];
 }
 
+const ethernetCalls = ['alloc_etherdev_mqs', 'ether_setup'];
+
 export const nameOf = (path: string): string =>
   basename(path)
     .replace(/\.ko.*/, '')
@@ -41,7 +43,13 @@ export function wiredNicDrivers(root: string, release: string, place: RegExp): N
   const known = new Map<string, boolean>();
   const makesInterface = (path: string): boolean => {
     if (!place.test(path)) return false;
-    if (!known.has(path)) known.set(path, output('xz', '-dcf', join(directory, path)).includes('alloc_etherdev_mqs\0'));
+    if (!known.has(path)) {
+      const code = output('xz', '-dcf', join(directory, path));
+      known.set(
+        path,
+        ethernetCalls.some((name) => code.includes(`${name}\0`)),
+      );
+    }
     return known.get(path) === true;
   };
   return rows('modules.dep').flatMap(([path = '', ...needs]) => {
