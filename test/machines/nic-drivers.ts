@@ -55,7 +55,9 @@ export function wiredNicDrivers(root: string, release: string, place: RegExp): N
   return rows('modules.dep').flatMap(([path = '', ...needs]) => {
     const alias = aliases.get(nameOf(path));
     // These also depend on a NIC's driver, or are not wired, or make the PC a USB device.
-    const isOther = /infiniband|scsi|crypto|vdpa|vfio|wireless|cfg80211|rtllib|dvb|gadget/.test([path, ...needs].join());
+    const isOther = /infiniband|scsi|crypto|vdpa|vfio|wireless|cfg80211|rtllib|dvb|gadget/.test(
+      [path, ...needs].join(),
+    );
     if (alias === undefined || isOther || !place.test(path) || ![path, ...needs].some(makesInterface)) return [];
     const modalias = alias.replace(/\[(.)[^\]]*\]/g, '$1').replace(/[*?]/g, '0');
     const modules = insertedModules(
