@@ -170,6 +170,7 @@ export const bootTestPackages = [
   ...bootPackages,
   ...benchPackages,
   ...pagePackages,
+  'cpio',
   'curl',
   'isc-dhcp-relay',
   'ifupdown',

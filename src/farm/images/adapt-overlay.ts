@@ -108,7 +108,17 @@ function sshdSettings({ root, builtin }: Context): Files {
   if (dropIns.length === 0 || !traits.ignoresSshdDropIns(root)) return [];
   const parts = dropIns.map((text) => text.split(/^(?=Match )/m));
   const [first, last] = [parts.map(([general]) => general).join(''), parts.flatMap(([, ...blocks]) => blocks).join('')];
-  return edited(root, traits.sshdConfiguration, (text) => `${first}${text}\n${last}`);
+  return edited(root, traits.sshdConfiguration, (text) => `${withoutOverrides(first, text)}${text}\n${last}`);
+}
+
+/** Leaves in force what the image's configuration sets. Its files of keys get farm's added. */
+function withoutOverrides(settings: string, configuration: string): string {
+  const [general = ''] = configuration.split(/^[ \t]*Match\s/im);
+  return settings.replace(/^(\w+) .*\n/gm, (line, key: string) => {
+    const own = new RegExp(`^[ \\t]*${key}[ \\t=]+([^#\\n]*[^#\\s])`, 'im').exec(general)?.[1];
+    if (own === undefined) return line;
+    return key === 'AuthorizedKeysFile' ? `${key} ${own} /etc/ssh/authorized_keys.d/%u\n` : '';
+  });
 }
 
 /** Slurm's daemons and commands must agree on the uid of their user. The first line of a name counts. */

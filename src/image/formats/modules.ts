@@ -224,13 +224,16 @@ export function formatModulesDep(index: ModuleIndex, chosen: readonly string[]):
 
 /**
  * Writes modules.alias for the chosen modules alone. Of several drivers for a device, the one that loads first gets it.
- * kmod begins with the first in the file and busybox with the last, so the order is reversed.
+ * kmod begins with the first in the file and busybox with the last, so the order is reversed. A driver that was added to
+ * the image is there to replace the kernel's, so it comes last.
  */
 export function formatModulesAlias(index: ModuleIndex, chosen: readonly string[]): string {
   const names = new Set(chosen.map(moduleName));
+  const isAdded = (name: string): number => Number(index.paths.get(name)?.startsWith('kernel/') === false);
   return index.aliases
     .filter(([, name]) => names.has(name))
-    .map(([pattern, name]) => `alias ${pattern} ${name}\n`)
     .reverse()
+    .sort(([, one], [, other]) => isAdded(one) - isAdded(other))
+    .map(([pattern, name]) => `alias ${pattern} ${name}\n`)
     .join('');
 }

@@ -101,7 +101,9 @@ export async function commitChanges(options: ChangeOptions, close: () => void): 
   onProgress(steps[2]);
   const boot = await updateBootFiles(options, before, entries);
   const view = RootView.of(rootDirectory, entries);
-  const hasOwnLoaders = useOwnLoaders(view, join(building, 'loaders'), readFileSync(join(building, 'kernel')));
+  const mayNeedOthers = hasNewKernel(before, entries) || changed.some((path) => /(shim|grub)[^/]*\.efi/.test(path));
+  const hasOwnLoaders =
+    mayNeedOthers && useOwnLoaders(view, join(building, 'loaders'), readFileSync(join(building, 'kernel')));
   onProgress(steps[3]);
   const hasPackages = entries.some(({ path, kind }) => path === 'var/lib/dpkg/status' && kind === 'file');
   const packages = hasPackages ? installedPackages(building) : manifest.packages;

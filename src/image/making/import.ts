@@ -200,7 +200,8 @@ function copyLoaders(
 ): Pick<ImageManifest, 'bootPackages'> & Pick<ReportedImage, 'secureBoot'> {
   const kernel = readFileSync(join(building, 'kernel'));
   const trusting = (named ? [donors[0]] : donors).find(({ loaders }) => startsSecurely(loaders, kernel));
-  const { loaders, loaderPackages } = trusting ?? donors[0];
+  const built = named ? undefined : donors.find(({ loaderPackages }) => 'shim-signed' in loaderPackages);
+  const { loaders, loaderPackages } = trusting ?? built ?? donors[0];
   cpSync(loaders, join(building, 'loaders'), { recursive: true });
   return named === undefined && useOwnLoaders(root, join(building, 'loaders'), kernel)
     ? { bootPackages: withoutSignedLoaders(loaderPackages), secureBoot: 'own' }

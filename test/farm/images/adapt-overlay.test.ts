@@ -90,6 +90,15 @@ it('an sshd without drop-ins gets their settings first, and their Match blocks l
   expect(found).not.toHaveProperty(['etc/nsswitch.conf']);
 });
 
+it("a site's own sshd settings stay in force", async () => {
+  const own = 'AuthorizedKeysFile /etc/ssh/keys/%u\nHostbasedAuthentication no\n';
+  const found = await changes({ ...rocky8, 'etc/ssh/sshd_config': own }, overlayOf('users: { ann: { uid: 2001 } }'));
+  expect(found['etc/ssh/sshd_config']?.text?.match(/^(AuthorizedKeysFile|HostbasedAuthentication) .*/gm)).toEqual([
+    'AuthorizedKeysFile /etc/ssh/keys/%u /etc/ssh/authorized_keys.d/%u',
+    ...own.trim().split('\n'),
+  ]);
+});
+
 it.each([
   [0o2555, { gid: 999, mode: 0o640 }],
   [0o4755, undefined],
