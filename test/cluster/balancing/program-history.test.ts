@@ -142,7 +142,7 @@ test('a large process risks a first move only when it has computed for long, and
   const history = new ProgramHistory();
   const at = (usedMs: number, bytes: number, hasThreads: boolean) =>
     verdict(history, { usedMs, bytes, risk: { hasThreads } });
-  expect([at(2000, 80e6, false), at(2000, 400e6, false), at(70_000, 400e6, false)]).toEqual([
+  expect([at(2000, 80e6, false), at(5000, 400e6, false), at(70_000, 400e6, false)]).toEqual([
     undefined,
     'risk',
     undefined,

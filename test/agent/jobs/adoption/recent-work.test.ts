@@ -20,9 +20,9 @@ test('threads count as active while they take turns, and not while one only slee
     recent.sample(child.pid ?? 0, usedMs);
     return recent.hasActiveThreads();
   }
-  await isActiveAfter('both', 100);
-  expect(await isActiveAfter('both', 200)).toBe(true);
+  // Linux adds to a thread's time only when it stops running.
   let round = 0;
+  await expect.poll(() => isActiveAfter('both', 100 * ++round)).toBe(true);
   await expect.poll(() => isActiveAfter('main', 3000 * ++round)).toBe(false);
   expect(recent.threadCount).toBe(2);
 });
