@@ -43,7 +43,8 @@ test('random programs run alike at home and moved while the kernel swaps', { tim
   const guest = await boot();
   onTestFinished(() => guest.off());
   const command = `sh /differential/short-of-memory.sh node /differential/main.mjs '${JSON.stringify(options)}'`;
-  await guest.run(`${command} > /tmp/report`, seconds);
+  // In the session of process 1, an orphan's exit would hang up a group in which the test has stopped a process.
+  await guest.run(`setsid --wait ${command} > /tmp/report`, seconds);
   const counters = await guest.run(`grep -E '^(pswpin|thp_fault_alloc|thp_split_page) ' /proc/vmstat
     grep pgsteal_direct /sys/fs/cgroup/short/memory.stat`);
   console.log(counters);
