@@ -19,6 +19,7 @@ const elsewhere: readonly (readonly [RegExp, string])[] = [
   [/^npm install/, 'changes this machine: test/machines/installs.test.ts'],
   [/^farm image build/, 'takes minutes: test/machines/image.test.ts; what goes on from it has a made one'],
   [/^farm image import/, 'needs a root: test/interop/image-import.test.ts'],
+  [/^farm image kit/, 'needs a built image: test/long/other-roots.test.ts'],
   [/^npm run package:deb/, 'needs the source tree: test/interop/package-deb.test.ts'],
   [/^farm serve/, 'needs the NIC eth1: test/interop/serve.test.ts, http-nginx.test.ts'],
   [/^farm user add/, 'asks for a password: test/interop/user-password.test.ts'],

@@ -139,19 +139,19 @@ export class MovedRun {
     });
     const cause = async (): Promise<void> => {
       this.isLost = true;
-      if (hasOutage || this.program.awaitsInterrupt) await this.actInOutage();
+      if (hasOutage || this.program.awaitsInterrupt) await this.actInOutage(stage);
       this.killGuest(victim);
     };
     return { stage, share: random(), sooner, cause, description: `${stage} loses the ${victim}` };
   }
 
   /** The user goes on working while the other node is silent. */
-  private async actInOutage(): Promise<void> {
+  private async actInOutage(stage: Stage): Promise<void> {
     const { mover, program } = this;
     mover.guest?.kill('SIGSTOP');
     program.overwriteInput();
     if (program.awaitsInterrupt) this.setting.counts.interruptsInOutage++;
-    program.interrupt();
+    program.interrupt(stage === 'stay' && mover.status()?.phase === 'away');
     await delay(5);
   }
 

@@ -22,6 +22,7 @@ export class RandomProgram {
   /** Gets the memory that the program is about to fill. */
   onAwaitingInterrupt: (bytes: number) => void = () => this.interrupt();
   onInterrupted: () => void = () => {};
+  private mustReachMain = false;
   private readonly input: string;
   private readonly lines: AsyncIterator<string>;
   private readonly closed: Promise<unknown[]>;
@@ -39,7 +40,7 @@ export class RandomProgram {
       this.awaitsInterrupt = String(message) !== '!';
       if (this.awaitsInterrupt) return this.onAwaitingInterrupt(message.readUInt32LE());
       this.onInterrupted();
-      socket.write('.');
+      socket.write(Buffer.of(Number(this.mustReachMain)));
     });
     this.lines = createInterface(this.child.stdout)[Symbol.asyncIterator]();
     this.closed = once(this.child, 'close');
@@ -55,9 +56,11 @@ export class RandomProgram {
     return `${value} status:${status ?? signal}`;
   }
 
-  /** Presses Ctrl-C, if the program waits for that. */
-  interrupt(): void {
-    if (this.awaitsInterrupt) this.child.kill('SIGINT');
+  /** Presses Ctrl-C, if the program waits for that. Just when a tracer lets go, any thread may take the signal. */
+  interrupt(mustReachMain = false): void {
+    if (!this.awaitsInterrupt) return;
+    this.mustReachMain = mustReachMain;
+    this.child.kill('SIGINT');
     this.awaitsInterrupt = false;
   }
 

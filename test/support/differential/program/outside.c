@@ -77,8 +77,10 @@ void work_until_interrupt(Bytes memory) {
   stop_ticks();
   REQUIRE(write(TEST_SOCKET, &memory.size, sizeof memory.size) == sizeof memory.size);
   for (size_t at = 0; at < memory.size; at += PAGE) memory.start[at] = 1;
-  REQUIRE(TEMP_FAILURE_RETRY(sem_wait(&interrupted)) == 0 && pthread_equal(handling_thread, pthread_self()));
-  REQUIRE(write(TEST_SOCKET, "!", 1) == 1 && read(TEST_SOCKET, &(char){0}, 1) == 1);
+  REQUIRE(TEMP_FAILURE_RETRY(sem_wait(&interrupted)) == 0);
+  bool must_be_main;
+  REQUIRE(write(TEST_SOCKET, "!", 1) == 1 && read(TEST_SOCKET, &must_be_main, 1) == 1);
+  REQUIRE(!must_be_main || pthread_equal(handling_thread, pthread_self()));
 }
 
 void await_interrupt(void) { work_until_interrupt((Bytes){0}); }
