@@ -29,7 +29,7 @@ function loadedBy(entries: readonly string[]): readonly string[] {
 it.each([
   ['farm --version and farm --help', 10, []],
   ['the Tab key', 17, ['src/cli/help/completion.ts']],
-  ['farm status, if the server answers,', 29, ['src/cli/nodes/status.ts', 'src/features/sealed/status-text.ts']],
+  ['farm status, if the server answers,', 28, ['src/cli/nodes/status.ts', 'src/features/sealed/status-text.ts']],
 ])('%s loads only commander and at most %i source files', (_, count, command) => {
   const files = loadedBy(['src/cli/main.ts', ...command]);
   const packages = new Set(files.flatMap((file) => /^node_modules\/([^/]+)/.exec(file)?.[1] ?? []));

@@ -4,10 +4,10 @@ import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { unlessError } from '../../base/errors.ts';
 import { listDirectory } from '../../base/files/list-directory.ts';
-import { driverPattern, type LackingDevice, maxLackingDevices } from '../../cluster/messages/server/devices.ts';
+import { driverPattern, type LackingDevice, maxLackingDevices } from '../../cluster/messages/server/facts.ts';
 import type { MissingFirmware } from './missing-firmware.ts';
 
-/** By PCI class and subclass. Bridges and sensors often have no driver, and a node does not use Wi-Fi. */
+/** The reported kinds, by PCI class. Bridges and sensors often have no driver, and a node does not use Wi-Fi. */
 const kinds: readonly (readonly [RegExp, LackingDevice['kind']])[] = [
   [/bc02sc0[07]/, 'network'],
   [/bc03/, 'graphics'],

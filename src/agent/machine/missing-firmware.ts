@@ -2,7 +2,7 @@
 import { closeSync, constants, existsSync, openSync, readSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { systemCode, unlessError } from '../../base/errors.ts';
-import { firmwarePattern } from '../../cluster/messages/server/devices.ts';
+import { firmwarePattern } from '../../cluster/messages/server/facts.ts';
 
 /** The firmware loader's warning, and those of i915, SOF and xhci-pci-renesas, which suppress it. */
 const failures = [
@@ -22,7 +22,7 @@ const maxRecordsPerRead = 20_000;
 
 export class MissingFirmware {
   private readonly directory: string;
-  /** By the name of the device, such as `0000:00:02.0`. */
+  /** The firmware file that failed to load, by the name of its device, such as `0000:00:02.0`. */
   private readonly failed = new Map<string, string>();
   private readonly attempted = new Map<string, string>();
 

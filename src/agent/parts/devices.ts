@@ -1,6 +1,6 @@
 // The part that watches for devices without a driver or firmware. udev may load a driver long after the boot.
 import { errorMessage } from '../../base/errors.ts';
-import type { LackingDevice } from '../../cluster/messages/server/devices.ts';
+import type { LackingDevice } from '../../cluster/messages/server/facts.ts';
 import { LackingDevices, resolveAlias } from '../machine/lacking-devices.ts';
 import { MissingFirmware, openKernelLog } from '../machine/missing-firmware.ts';
 import type { Part, Wiring } from '../wiring.ts';

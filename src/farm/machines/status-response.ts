@@ -1,8 +1,7 @@
 // Declares the server's status response. Imports are kept small because `farm status` loads this file.
 import { type Fields, fields, flag, integer, nonNegative, text } from '../../base/fields.ts';
 import { enumOf, inner, listOf, objectSchema, optional } from '../../base/schema.ts';
-import { readLackingDevice } from '../../cluster/messages/server/devices.ts';
-import { readFacts, readHardware } from '../../cluster/messages/server/facts.ts';
+import { readFacts, readHardware, readLackingDevice } from '../../cluster/messages/server/facts.ts';
 import type { SeenMachine } from './observed.ts';
 
 const all = Number.POSITIVE_INFINITY;

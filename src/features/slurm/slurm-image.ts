@@ -26,7 +26,7 @@ function recordedSlurm({ packages: has }: ImageManifest): RootSlurm | undefined 
   return { release, hasController: true, loader, libraries, plugins };
 }
 
-/** By the directory of a version, which never changes. */
+/** The Slurm of each image version, by its directory. A version never changes. */
 const searched = new Map<string, RootSlurm | undefined>();
 
 function searchedSlurm(farm: string, { image, version, directory }: StoredVersion): RootSlurm | undefined {

@@ -13,7 +13,7 @@ type Archive = 'whole' | 'base' | 'driver';
 
 interface Compressor {
   readonly suffix: string;
-  /** One thread and no timestamps make the output reproducible. */
+  /** The compressor's arguments. One thread and no timestamps make its output reproducible. */
   readonly args: readonly string[];
   readonly levels: Readonly<Record<Archive, number>>;
 }

@@ -211,8 +211,8 @@ async function decompressModules(options: InitramfsOptions, chosen: readonly str
       ),
     );
     for (const [path, copy] of copies) copyFileSync(fileOf(path), copy);
-    // One process per format, since spawning 300 would take longer than the work. Debian and Red Hat use xz, Ubuntu
-    // and SUSE zstd, Alpine gzip.
+    // Modules are unpacked by one process per format, since spawning 300 would take longer than the work. Debian and
+    // Red Hat use xz, Ubuntu and SUSE zstd, Alpine gzip.
     for (const [suffix, program] of [
       ['.xz', 'xz'],
       ['.zst', 'zstd'],

@@ -31,7 +31,7 @@ export async function chooseBusybox(
   signal: AbortSignal,
 ): Promise<string> {
   if (kit === undefined && existsSync(serverBusybox) && isStatic(readInput(serverBusybox))) return serverBusybox;
-  // It has to have this name to list its applets.
+  // busybox lists its applets only under this name.
   const path = join(directory, 'chosen', 'busybox');
   mkdirSync(join(directory, 'chosen'), { recursive: true });
   await (kit ?? image).writeBusybox(path, signal);

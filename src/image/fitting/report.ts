@@ -18,7 +18,7 @@ export interface ReportedImage {
   readonly root: RootView;
   readonly release: string;
   readonly config: KernelConfig | undefined;
-  /** Whose shim and GRUB start the kernel under Secure Boot, if any do. */
+  /** The origin of the shim and GRUB that start the kernel under Secure Boot, if any do. */
   readonly secureBoot: 'own' | 'copied' | undefined;
 }
 

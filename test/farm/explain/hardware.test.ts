@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import type { LackingDevice } from '../../../src/cluster/messages/server/devices.ts';
+import type { LackingDevice } from '../../../src/cluster/messages/server/facts.ts';
 import { loadFarm } from '../../../src/farm/config/config.ts';
 import { firmwareRemedy } from '../../../src/farm/explain/hardware/firmware-packages.ts';
 import { lackingDeviceFindings } from '../../../src/farm/explain/hardware/lacking-devices.ts';

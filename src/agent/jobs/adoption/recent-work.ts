@@ -12,7 +12,7 @@ const regular = { calls: 3, perMs: 5 / 1000 };
 interface Sample {
   readonly usedMs: number;
   readonly calls: number;
-  /** By thread id, the time on a CPU and waiting for one. */
+  /** The time that each thread has run and has waited for a CPU, by its id. */
   readonly threads: ReadonlyMap<number, { readonly ranMs: number; readonly waitedMs: number }>;
 }
 

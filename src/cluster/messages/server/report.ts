@@ -17,8 +17,7 @@ import { factFields } from '../../entry.ts';
 import { maxNodeId } from '../../map/map.ts';
 import { memberStates } from '../../members.ts';
 import { nodeId } from '../job-spec.ts';
-import { maxLackingDevices, readLackingDevice } from './devices.ts';
-import { readFacts, readHardware } from './facts.ts';
+import { maxLackingDevices, readFacts, readHardware, readLackingDevice } from './facts.ts';
 import { readReportedJob } from './jobs.ts';
 
 export const reportPath = '/agent/report';

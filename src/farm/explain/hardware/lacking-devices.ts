@@ -1,6 +1,6 @@
 // Turns the devices that nodes report without a driver or firmware into findings of `farm doctor`.
 import { join } from 'node:path';
-import type { LackingDevice } from '../../../cluster/messages/server/devices.ts';
+import type { LackingDevice } from '../../../cluster/messages/server/facts.ts';
 import { readManifest } from '../../../image/manifest.ts';
 import { imagesDirectory } from '../../config/directory.ts';
 import type { Farm } from '../../config/farm.ts';
