@@ -15,6 +15,6 @@ test('random programs run alike at home and moved, and keep to their budgets', {
   onTestFinished(() => rmSync(directory, { recursive: true }));
   compilePrograms(directory);
   await compileDeputy(join(directory, 'farm-deputy'));
-  const options = { ...seeds, directory, lossRate: 0.5, disturbEveryMs: 2, hasMemory: true, timeoutMs: 200_000 };
+  const options = { ...seeds, directory, lossRate: 0.5, disturbEveryMs: 2, hasMemory: true, timeoutMs: 70_000 };
   expectEqualRuns(await compareSeeds(options));
 });

@@ -17,9 +17,6 @@ import {
 } from '../../../src/agent/jobs/adoption/state-files.ts';
 import { statOf } from '../../../src/agent/jobs/proc/processes.ts';
 
-/** LeakSanitizer needs ptrace for itself, and a large quarantine would hide how much memory the deputy needs. */
-const env = { ASAN_OPTIONS: 'detect_leaks=0:quarantine_size_mb=8' };
-
 /** The guest's node has been up for longer than the home. */
 const otherClock = ['/usr/bin/unshare', '--time', '--monotonic', '100000', '--boottime', '100000'];
 
@@ -50,6 +47,8 @@ export class Mover {
   /** Makes the guest believe that its CPU is unlike the home's: other-cpu.c. */
   hasOtherCpu = false;
   hasBaselineCode = false;
+  /** AddressSanitizer's options. LeakSanitizer needs ptrace for itself. */
+  readonly sanitizerOptions = ['detect_leaks=0'];
   private attempt = 0;
   private awayMs = 0;
   private readonly program: string;
@@ -170,7 +169,7 @@ export class Mover {
   }
 
   private spawn([program = '', ...args]: readonly string[], cwd: string): ChildProcess {
-    const child = spawn(program, args, { cwd, env });
+    const child = spawn(program, args, { cwd, env: { ASAN_OPTIONS: this.sanitizerOptions.join(':') } });
     child.stderr.on('data', (chunk) => (this.errors += chunk));
     return child;
   }

@@ -22,7 +22,7 @@ export interface Options {
   readonly disturbEveryMs: number;
   /** False leaves out the kinds that need much memory. */
   readonly hasMemory: boolean;
-  /** A seed that takes longer counts as hung. */
+  /** A seed that takes longer counts as hung. The kinds with much memory get three times as long. */
   readonly timeoutMs: number;
 }
 
@@ -86,6 +86,9 @@ class Comparison {
     const kind = kindOf(seed, hasMemory);
     const [atHome, moved] = [new RandomProgram(directory, seed, kind), new RandomProgram(directory, seed, kind)];
     const mover = new Mover(join(directory, 'farm-deputy'), directory, moved.pid, networkOf(moved.pid));
+    const isLarge = kind !== 'plain' && kind !== 'limits';
+    // A large quarantine of the sanitizer would hide how much memory the deputy needs.
+    if (kind !== 'plain') mover.sanitizerOptions.push('quarantine_size_mb=8');
     const history = [`kind ${kind}`];
     try {
       const setting = { ...this.options, kind, stays: this.stays, counts: this.report, history, random: seeded(seed) };
@@ -93,7 +96,7 @@ class Comparison {
       const compared = runAtHome(atHome).then((home) =>
         new MovedRun(moved, mover, home, { ...setting, disturb }).run(),
       );
-      await unlessHung(timeoutMs, compared);
+      await unlessHung(isLarge ? 3 * timeoutMs : timeoutMs, compared);
       if (mover.errors !== '') throw new Error('a deputy printed an error');
     } catch (error) {
       const status = await unlessHung(1000, mover.ended()).then(JSON.stringify, String);
