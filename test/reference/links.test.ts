@@ -1,5 +1,5 @@
-// Checks that links and file names in README, CHANGELOG, CONTRIBUTING and docs/ resolve, as do references to the docs
-// in source files.
+// Checks that links and file names in README, CHANGELOG, CONTRIBUTING, the list of long tests and docs/ resolve, as do
+// references to the docs in source files.
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -16,6 +16,7 @@ const pages = [
   'README.md',
   'CHANGELOG.md',
   'CONTRIBUTING.md',
+  'test/long/README.md',
   ...filesBelow('docs').filter((path) => path.endsWith('.md')),
 ];
 const files = [...pages, ...sources, ...filesBelow('docs')];

@@ -3,6 +3,6 @@ import { describe, it } from 'vitest';
 
 export const isLong: boolean = process.env['FARM_LONG'] !== undefined;
 
-/** A test of the long form only. CI reports it as "todo", since a skip fails there. CONTRIBUTING.md names its guard. */
+/** A test of the long form only. CI reports it as "todo", since a skip fails there. test/long/README.md has a row. */
 export const itInLongForm: typeof it.todo = isLong ? it : it.todo;
 export const describeInLongForm: typeof describe.todo = isLong ? describe : describe.todo;
