@@ -20,7 +20,7 @@ packages:
   - nfs-common   # for shared paths, with the rpc.statd that their locks need (docs/decisions/shared-paths.md)
   - systemd-timesyncd   # takes the time from the server
   - netbase      # mount.nfs looks tcp up in its /etc/protocols
-  - libnss-systemd   # for `users` of farm.yaml (docs/decisions/accounts.md)
+  - libnss-systemd   # for `users` of farm.yaml (docs/decisions/overlays.md)
   - openssh-server   # for farm ssh and farm cp
 
 # Unpacked, not installed: a node boots with farm's initramfs, not with one built by the package's scripts.

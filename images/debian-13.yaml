@@ -30,7 +30,7 @@ packages:
   - procps
   - nodejs
   - nfs-common   # for shared paths, with the rpc.statd that their locks need (docs/decisions/shared-paths.md)
-  - libnss-systemd   # for `users` of farm.yaml (docs/decisions/accounts.md)
+  - libnss-systemd   # for `users` of farm.yaml (docs/decisions/overlays.md)
   - criu         # migrates jobs (docs/decisions/jobs.md)
   - systemd-timesyncd   # takes the time from the server
   - netbase      # mount.nfs looks tcp up in its /etc/protocols

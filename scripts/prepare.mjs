@@ -1,7 +1,7 @@
 // npm's `prepare` hook: builds the program, even in the fresh clone created by `npm install -g git+URL`. That command
 // runs the hook twice: during a nested `npm install` meant to install the build tools, and before packing. The nested
-// install inherits --global, so it installs no tools and instead symlinks the install location to the clone. See
-// docs/decisions/packaging.md.
+// install inherits --global, so it installs no tools and instead symlinks the install location to the clone. This
+// repairs both, which keeps compiled files out of git.
 import { existsSync, lstatSync, mkdirSync, realpathSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { readOptions } from './options.mjs';

@@ -1,5 +1,5 @@
 // Declares a JSON object once, for both its parser and its type. It serves the programs that load no package, such as
-// the agent and the NFS workers; the others may use zod (docs/decisions/dependencies.md).
+// the agent and the NFS workers; the others may use zod (docs/decisions/program.md).
 import {
   type Fields,
   fields,

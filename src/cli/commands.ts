@@ -1,4 +1,4 @@
-// Loads farm's commands on demand. Loading all would dominate startup time (docs/decisions/startup.md).
+// Loads farm's commands on demand. Loading all would dominate startup time (docs/decisions/program.md).
 import type { Command } from 'commander';
 import { loadFeatureSettings, loadParts } from '../farm/config/features.ts';
 import type { CommandEntry, Feature } from '../feature.ts';

@@ -1,6 +1,7 @@
 // Power commands and their outcomes.
 import { errorMessage, FarmError } from '../base/errors.ts';
 
+/** `off` cuts the power, as in ipmitool and xCAT; `shutdown` presses the button. */
 export type PowerCommand = 'on' | 'off' | 'shutdown' | 'cycle' | 'status';
 
 /** `unknown` if the state cannot be determined. */
@@ -20,7 +21,7 @@ export function failedOutcome(error: unknown): PowerOutcome {
   };
 }
 
-/** Returns the step needed in this state. Cycling a powered-off machine becomes `on`, as most controllers reject it. */
+/** Returns the step needed in this state, since many BMCs reject a redundant action, or cycling a PC that is off. */
 export function stepFor(
   command: Exclude<PowerCommand, 'status'>,
   state: PowerState,

@@ -1,5 +1,5 @@
-// Controls power and opens the serial console by IPMI 2.0, with ipmitool(1). The password is passed by file, because
-// arguments are world-readable.
+// Controls power and opens the serial console by IPMI 2.0, with ipmitool(1), which copes with odd BMCs. The password is
+// passed by file, because arguments are world-readable.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { errorMessage, FarmError } from '../base/errors.ts';

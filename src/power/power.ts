@@ -98,6 +98,7 @@ async function powerByWake(
   { macs, reports }: ObservedNode,
 ): Promise<PowerOutcome> {
   if (command === 'status') {
+    // A silent node may be hung rather than off.
     return reports
       ? { kind: 'state', state: 'on', detail: 'its agent reports' }
       : { kind: 'state', state: 'unknown', detail: 'its agent does not report' };

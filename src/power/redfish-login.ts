@@ -1,4 +1,5 @@
-// Authenticates to Redfish with HTTP Basic, or with a session if Basic is disabled (DSP0266 13.3).
+// Authenticates to Redfish with HTTP Basic, or with a session if Basic is disabled (DSP0266 13.3). Basic comes first,
+// because BMCs allow few sessions.
 import * as z from 'zod';
 import { FarmError } from '../base/errors.ts';
 import type { Controller } from './controller.ts';

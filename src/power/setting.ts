@@ -64,7 +64,10 @@ export const powerSchema = z
     return z.NEVER;
   });
 
-/** Settings for each method. Missing keys are reported only when a power command runs. */
+/**
+ * Settings for each method. Missing keys are reported only when a power command runs, or a newly registered node would
+ * invalidate farm.yaml.
+ */
 export type IpmiPower = { readonly kind: 'ipmi' } & Readonly<z.output<typeof ipmiSchema>>;
 export type RedfishPower = { readonly kind: 'redfish' } & Readonly<z.output<typeof redfishSchema>>;
 export type Power = { readonly kind: 'wol' } | IpmiPower | RedfishPower;

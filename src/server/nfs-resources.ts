@@ -1,4 +1,4 @@
-// The threads and the memory of an NFS process: enough under load, and little without (docs/decisions/server-memory.md).
+// The threads and the memory of an NFS process: enough under load, and little without (docs/decisions/nfs.md).
 import { BufferPool } from '../base/buffer-pool.ts';
 import { smallProcess } from '../farm/small-heap.ts';
 
@@ -16,6 +16,7 @@ export const connectionLimits = { outputBytes: mebibyte };
 export function nfsProcessOptions(count: number): ReturnType<typeof smallProcess> {
   const { execArgv, env } = smallProcess(youngGenerationMiB);
   return {
+    // Without --single-threaded, with which Node.js 24 marks for so long that the heap swells.
     execArgv: ['--expose-gc', ...execArgv],
     env: {
       // All processes together stay well below systemd's default TasksMax.

@@ -1,18 +1,17 @@
-// Compares the list in docs/decisions/README.md with the titles of the pages. `npm run golden` writes that list.
+// Checks the index and the form of the design pages.
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { expectParts } from './generated.ts';
 import { top } from './logged.ts';
 
-const directory = 'docs/decisions';
+const directory = join(top, 'docs/decisions');
+const textOf = (name: string): string => readFileSync(join(directory, name), 'utf8');
 
-it('docs/decisions/README.md lists every decision', () => {
-  const pages = readdirSync(join(top, directory)).filter((name) => name !== 'README.md');
-  const items = pages.sort().map((name) => {
-    const [title = ''] = readFileSync(join(top, directory, name), 'utf8').split('\n');
-    return `- [${name.replace('.md', '')}](${name}): ${title.replace('# ', '')}`;
-  });
-  expect(items.length).toBeGreaterThan(20);
-  expectParts(`${directory}/README.md`, new Map([['pages', items.join('\n')]]));
-});
+it.each(readdirSync(directory).filter((name) => name !== 'README.md'))(
+  '%s is listed under its title, and begins with a walk through one example',
+  (name) => {
+    const text = textOf(name);
+    expect(textOf('README.md')).toContain(`[${/^# (.+)/.exec(text)?.[1]}](${name})`);
+    expect(text.split(/^## /m)[1]).toMatch(/^One .*^1\. /ms);
+  },
+);

@@ -1,5 +1,5 @@
 // Lets synchronous code wait without blocking: it throws `NotReady`, and its call is attempted again later
-// (docs/decisions/nfs-speed.md).
+// (docs/decisions/nfs.md).
 import { setTimeout as delay } from 'node:timers/promises';
 
 const pauseMs = 50;

@@ -1,4 +1,4 @@
-// RPCs between the home of an adopted process and the node where it computes. See docs/decisions/adoption.md.
+// RPCs between the home of an adopted process and the node where it computes. See docs/decisions/balancing.md.
 
 import { flag, integer, nonNegative } from '../../base/fields.ts';
 import { enumOf, inner, integerIn, listOf, objectSchema, optional, refined, textUpTo } from '../../base/schema.ts';

@@ -1,4 +1,4 @@
-// File lock RPCs between a job's node and its home node, which holds the locks. See docs/decisions/job-locks.md.
+// File lock RPCs between a job's node and its home node, which holds the locks. See docs/decisions/jobs.md.
 
 import { flag, integer, text } from '../../base/fields.ts';
 import {

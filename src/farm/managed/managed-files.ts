@@ -1,5 +1,5 @@
 // Makes the keys, users, hosts and mounts of farm.yaml hold in a node's root, whatever the node has written
-// (docs/decisions/managed-files.md).
+// (docs/decisions/overlays.md).
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../base/clock.ts';
 import { errorMessage, FarmError } from '../../base/errors.ts';

@@ -1,4 +1,4 @@
-// Derives the pair keys and lists the logins that a sealed node gets for its peers. Pure. See docs/decisions/pair-keys.md.
+// Derives the pair keys and lists the logins that a sealed node gets for its peers. Pure. See docs/decisions/sealed.md.
 import { createHash } from 'node:crypto';
 import { hmac } from '../../base/secrets.ts';
 import type { Login, PairKeysReply } from '../../cluster/messages/server/peers.ts';

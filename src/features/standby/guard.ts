@@ -1,4 +1,4 @@
-// Ends `farm serve` when another machine has taken the farm over (docs/decisions/standby.md).
+// Ends `farm serve` when another machine has taken the farm over (docs/decisions/backup.md).
 
 import { readFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';

@@ -14,7 +14,7 @@ import {
   type TreeErrorCode,
 } from '../tree.ts';
 
-/** Inode number and birth time, which together survive inode reuse (docs/decisions/disk-tree.md). */
+/** Inode number and birth time, which together survive inode reuse (docs/decisions/shared-paths.md). */
 export type Identity = string;
 
 export function identityOf(stat: BigIntStats): Identity {

@@ -1,4 +1,4 @@
-// Record types and parser for a private tree's journal (docs/decisions/private-tree.md).
+// Record types and parser for a private tree's journal (docs/decisions/nfs.md).
 
 import { WireError } from '../../base/errors.ts';
 import { isSeries } from '../number-series.ts';

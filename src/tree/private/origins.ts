@@ -1,5 +1,5 @@
 // Records what the base had where a node changes something, so that later changes of the base can be told from the
-// node's (docs/decisions/private-tree.md).
+// node's (docs/decisions/nfs.md).
 import type { Steps } from '../../base/steps.ts';
 import { type BaseObject, firstPrivateId } from '../base.ts';
 import { baseDigest, type Digest } from '../digest.ts';

@@ -1,4 +1,6 @@
 // Indexes a directory's names to resolve each client's version of a file (docs/reference/tags.md).
+// Stored names are hidden, or a node could read another's host key. Unlike in ClusterNFS, a version that the user may
+// not read is not skipped, because a client has one name cache for all its users.
 
 import { Versions } from './tagged-versions.ts';
 import {

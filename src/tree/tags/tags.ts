@@ -48,7 +48,8 @@ interface TaggedName {
 
 /**
  * Highest precedence first; ties go to the first name in byte order. Used by `rankTag` and tagged-versions.ts, and
- * tested against docs/reference/tags.md.
+ * tested against docs/reference/tags.md. A user precedes a machine, and one machine precedes many, except that networks
+ * precede host names, as in unfs3.
  */
 export const tagPrecedence = [
   { row: 'uid', tag: '$$UID=n$$', fits: 'the user id of the request is n' },

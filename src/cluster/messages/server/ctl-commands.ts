@@ -1,6 +1,6 @@
 // `farm ctl` commands and their results, both signed with the farm key. Commands travel in the response to a node's
 // report; results return by POST. Each command carries the node id, agent incarnation and an increasing number that is
-// accepted once, which prevents replays without synchronized clocks.
+// accepted once, which prevents replays without synchronized clocks. Nodes need no open port for them.
 import { WireError } from '../../../base/errors.ts';
 import { type Fields, integer, list, malformed, readJson, texts } from '../../../base/fields.ts';
 import { integerIn, mapped, objectSchema, textUpTo } from '../../../base/schema.ts';

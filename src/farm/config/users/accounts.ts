@@ -1,4 +1,4 @@
-// Validates `users:` and `groups:` in farm.yaml. See docs/decisions/accounts.md.
+// Validates `users:` and `groups:` in farm.yaml. See docs/decisions/overlays.md.
 import * as z from 'zod';
 import { didYouMean, type ValidationIssue } from '../../../base/validation-errors.ts';
 import { parseSize } from '../quantities.ts';

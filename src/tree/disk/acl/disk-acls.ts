@@ -1,4 +1,4 @@
-// Evaluates a disk tree's POSIX ACLs, with a cache validated by ctime (docs/decisions/disk-tree.md).
+// Evaluates a disk tree's POSIX ACLs, with a cache validated by ctime (docs/decisions/shared-paths.md).
 
 import { type BigIntStats, fstatSync, readFileSync } from 'node:fs';
 import { constants } from 'node:os';
