@@ -546,12 +546,12 @@ describe('a program', () => {
     await terminal.end();
   });
 
-  test('receives both of two signals sent in quick succession', async () => {
+  test.each(['dash', 'bash'])('receives both of two signals sent in quick succession, with %s as sh', async (shell) => {
     const counter = /* perl */ `my $got = 0; $| = 1; $SIG{$_} = sub { $got++ } for "USR1", "USR2"; print "up\\n";
       for (1 .. 300) { select undef, undef, undef, 0.001 until $got == 2; $got = 0; print "both\\n" }`;
-    const sender = /* perl */ `my $both; my $pid = open(my $job, "-|", "mosrun", "perl", "-e", $ARGV[0]); <$job>;
+    const sender = /* perl */ `my $both; my $pid = open(my $job, "-|") or exec { $ARGV[1] } "/bin/sh", $ARGV[2], "perl", "-e", $ARGV[0]; <$job>;
       for my $round (1 .. 300) { kill "USR1", $pid; 1 for 1 .. $round * 40; kill "USR2", $pid; $both += <$job> eq "both\\n" } print $both`;
-    expect(await sh(`exec perl -e '${sender}' '${counter}'`)).toBe('300[0]');
+    expect(await sh(`exec perl -e '${sender}' '${counter}' ${shell} ${join(top, 'mosrun')}`)).toBe('300[0]');
   });
 
   test('is refused, rather than given a mangled argument, if an argument is not UTF-8', async () => {
