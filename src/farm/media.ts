@@ -199,20 +199,24 @@ async function wholeDisc(farm: Farm, { server }: Network, profile: Profile): Pro
     version,
     root,
   });
-  // GRUB reads its menu from the disc on a CD, but from its own directory on a USB stick.
+  // GRUB reads its menu from the disc on a CD, but from the EFI partition on a USB stick. Debian's looks in /grub, and
+  // those of Red Hat and SUSE beside themselves. SUSE's shim asks for grub.efi.
+  const menus = { 'grub/grub.cfg': grub, 'EFI/BOOT/grub.cfg': grub };
+  const suseGrub = part('loaders/grub.efi');
   return {
     disc: {
       kernel: part('kernel'),
       initrd: part('initramfs'),
       [rootName]: part(root.file),
       [mediaFiles.menu]: syslinux,
-      'grub/grub.cfg': grub,
+      ...menus,
     },
     uefi: {
       ...(mediumHasShim(farm, profile)
         ? { 'EFI/BOOT/BOOTX64.EFI': part('loaders/shimx64.efi'), 'EFI/BOOT/grubx64.efi': part('loaders/grubx64.efi') }
         : { 'EFI/BOOT/BOOTX64.EFI': part('loaders/grubx64.efi') }),
-      'grub/grub.cfg': grub,
+      ...(existsSync(suseGrub.from) && { 'EFI/BOOT/grub.efi': suseGrub }),
+      ...menus,
     },
   };
 }

@@ -46,6 +46,7 @@ it('the medium has the loaders and the image, but nothing node-specific', () => 
   expect(names?.sort()).toEqual([
     'efi.img',
     'grub.cfg',
+    'grub.cfg',
     'initrd',
     'isolinux.bin',
     'kernel',
