@@ -1,5 +1,4 @@
 // Boots a PC with no unit masked through a bond with LACP, on Open vSwitch, and pulls its cables.
-// Needs the package openvswitch-switch.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,7 +6,7 @@ import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { mac } from '../../src/base/addresses.ts';
 import type { Lab } from '../../src/lab/lab.ts';
 import { setCable } from '../support/cables.ts';
-import { farm, labOf, makeFarm, onConsole, waitForNodes } from '../support/farm-under-test.ts';
+import { farm, labOf, makeFarm, onConsole, top, waitForNodes } from '../support/farm-under-test.ts';
 import { bootCompletely, setProfile, shutDownCleanly, stepSeconds } from './real-pcs/checks.ts';
 
 const ports = [mac('52:54:00:74:20:00'), mac('52:54:00:74:20:01')] as const;
@@ -39,6 +38,8 @@ async function setBothEnds(port: 0 | 1, state: 'in' | 'out'): Promise<void> {
 }
 
 beforeAll(async () => {
+  const { debianPackages } = await import(join(top, 'scripts/ready.mjs'));
+  debianPackages(['openvswitch-switch']);
   directory = makeFarm('lacp-test');
   farm(directory, 'add-node', ports[0]);
   const interfaces = { boot: { bond: '802.3ad', ports }, campus: { vlan: 42, range: '10.80.0.11-10.80.0.99/24' } };

@@ -34,7 +34,7 @@ const ignoredArguments: readonly (readonly [RegExp, string])[] = [
   [/^(net\.ifnames|biosdevname)=1$/, 'NICs keep the names ethN, and have their stable names as altnames'],
   [/^(root|nfsroot|rootflags|rootfstype)=/, 'choose the root with `image` and `root`'],
   [/^init=|^(rd\.)?break\b|^rd\.shell\b/, 'for a shell, use: farm boot NODE shell'],
-  [/^(rd\.driver\.|rd)blacklist=/, 'write module_blacklist= instead'],
+  [/^(rd\.driver\.|rd)blacklist=/, 'write modprobe.blacklist= instead'],
 ];
 
 function ignoredArgumentWarnings({ nodes }: Pick<Farm, 'nodes'>): readonly ConfigWarning[] {

@@ -119,6 +119,17 @@ kernel/net/sunrpc/sunrpc.ko:
     expect(plainModulePath('a/b.ko.zst')).toBe('a/b.ko');
   });
 
+  test("offer a device to a driver that was added to the image before the kernel's own", () => {
+    const both = readModuleIndex({
+      dep: `${net}/ethernet/r8169.ko:\nupdates/dkms/r8168.ko:\n`,
+      builtin: files.builtin,
+      softdep: '',
+      alias: 'alias pci:card r8169\nalias pci:card r8168\n',
+    });
+    // busybox tries the last line first.
+    expect(formatModulesAlias(both, [...both.needs.keys()])).toBe('alias pci:card r8169\nalias pci:card r8168\n');
+  });
+
   test('may have circular dependencies', () => {
     const circle = readModuleIndex({
       dep: `${net}/ethernet/a.ko: ${net}/ethernet/b.ko\n${net}/ethernet/b.ko: ${net}/ethernet/a.ko\n`,
