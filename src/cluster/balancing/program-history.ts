@@ -36,7 +36,7 @@ export interface Outlook {
   /** Its recent system calls for each millisecond. */
   readonly callRate: number;
   /** Undefined if its user wants it spread. */
-  readonly risk?: { readonly hasThreads: boolean } | undefined;
+  readonly risk?: { readonly peakBytes: number; readonly hasThreads: boolean } | undefined;
 }
 
 /** Why a process should not leave now. */
@@ -86,7 +86,7 @@ export class ProgramHistory {
       return { kind: 'short', remainingMs, departureMs };
     if (risk !== undefined && !this.isProven) {
       const freeMs = risk.hasThreads ? risks.freeMs.threads : risks.freeMs.alone;
-      const lossMs = risks.msPerByte * bytes;
+      const lossMs = risks.msPerByte * risk.peakBytes;
       const untilMs = (lossMs - freeMs) / risks.share;
       if (usedMs + (remainingMs ?? 0) < untilMs) return { kind: 'risk', lossMs, untilMs };
     }

@@ -141,7 +141,7 @@ describe('a program', () => {
 test('a large process risks a first move only when it has computed for long, and one with threads even later', () => {
   const history = new ProgramHistory();
   const at = (usedMs: number, bytes: number, hasThreads: boolean) =>
-    verdict(history, { usedMs, bytes, risk: { hasThreads } });
+    verdict(history, { usedMs, bytes, risk: { peakBytes: bytes, hasThreads } });
   expect([at(2000, 80e6, false), at(5000, 400e6, false), at(70_000, 400e6, false)]).toEqual([
     undefined,
     'risk',

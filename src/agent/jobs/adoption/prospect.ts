@@ -13,6 +13,8 @@ import type { DeputyStatus } from './state-files.ts';
 
 /** The agent's own CPU time for one stay. */
 const agentMs = 25;
+/** A deputy's overhead leaves out the calls themselves, which on a crowded home must wait for the CPU. */
+const waitsPerOverhead = 1.5;
 /** A program has started once it has loaded no library for this part of the CPU time before, or for `maxMs`. */
 const startUp = { share: 1 / 3, maxMs: 500 };
 /** Only for a larger process is it worth asking how much memory it shares with its siblings. */
@@ -57,7 +59,7 @@ export class Prospect {
       this.code = { bytes: process.libraryBytes, loadedAtMs: isInherited ? 0 : usedMs };
       this.recent.restart();
     }
-    this.recent.sample(process.pid, usedMs);
+    this.recent.sample(process, usedMs);
   }
 
   /** Returns why it should not leave now. `ignoresCalls`: mosrun -c. `isRequested`: any mosrun. */
@@ -66,12 +68,14 @@ export class Prospect {
     ignoresCalls: boolean,
     isRequested = false,
   ): Objection | { readonly kind: 'starting' } | undefined {
+    // Memory that it has just freed, such as a temporary array, may well be back when it returns.
+    const peakBytes = this.bytesOf({ memory: Math.max(process.memory, this.recent.peakMemory) });
     const outlook = {
       usedMs: this.usedMs,
       bytes: this.bytesOf(process),
       memory: process.memory,
       callRate: ignoresCalls ? 0 : this.recent.callRate,
-      risk: isRequested ? undefined : { hasThreads: this.recent.hasActiveThreads() },
+      risk: isRequested ? undefined : { peakBytes, hasThreads: this.recent.hasActiveThreads() },
     };
     const objection = this.program.history.objection(outlook, this.node.now());
     const { loadedAtMs = 0 } = this.code ?? {};
@@ -80,7 +84,7 @@ export class Prospect {
   }
 
   /** Returns the memory that it is expected to send. */
-  bytesOf({ memory }: PlainProcess): number {
+  bytesOf({ memory }: Pick<PlainProcess, 'memory'>): number {
     return Math.max(0, memory - this.sharedBytes);
   }
 
@@ -95,7 +99,7 @@ export class Prospect {
     const { hasLeft, cpuMs, workMs = cpuMs, lostMs = 0, homeCpuMs, departureCpuMs } = status;
     if (this.trial === undefined || !hasLeft || homeCpuMs === undefined || departureCpuMs === undefined) return;
     const { history } = this.program;
-    const busyMs = cpuMs + status.overheadMs;
+    const busyMs = cpuMs + waitsPerOverhead * status.overheadMs;
     if (this.account === undefined) {
       this.account = new StayAccount(agentMs + departureCpuMs, this.node.now(), this.trial.cpuShare);
       history.noteDeparture(this.trial.bytes, this.account.departureMs);

@@ -1,6 +1,7 @@
-// Measures how a busy process at home has worked lately: its calls, its threads, and its share of a CPU. All times are
+// Measures how a busy process at home has worked lately: its calls, threads, memory and share of a CPU. All times are
 // milliseconds. See proc_pid_io(5) and sched-stats.rst.
 import { ifExists, numbersIn, readTextOrEmpty } from '../proc/processes.ts';
+import type { PlainProcess } from './plain-process.ts';
 
 /** Two samples are at least this much CPU time apart. */
 const minSampleMs = 30;
@@ -12,6 +13,7 @@ const regular = { calls: 3, perMs: 5 / 1000 };
 interface Sample {
   readonly usedMs: number;
   readonly calls: number;
+  readonly memory: number;
   /** The time that each thread has run and has waited for a CPU, by its id. */
   readonly threads: ReadonlyMap<number, { readonly ranMs: number; readonly waitedMs: number }>;
 }
@@ -19,13 +21,13 @@ interface Sample {
 export class RecentWork {
   /** The reads and writes for each millisecond between the last two samples. */
   callRate = 0;
-  private latest: Sample = { usedMs: 0, calls: 0, threads: new Map() };
+  private latest: Sample = { usedMs: 0, calls: 0, memory: 0, threads: new Map() };
   private window: readonly Sample[] = [];
 
-  sample(pid: number, usedMs: number): void {
+  sample({ pid, memory }: Pick<PlainProcess, 'pid' | 'memory'>, usedMs: number): void {
     const before = this.latest;
     if (usedMs - before.usedMs < minSampleMs) return;
-    this.latest = { usedMs, calls: countReadsAndWrites(pid), threads: readThreads(pid) };
+    this.latest = { usedMs, calls: countReadsAndWrites(pid), memory, threads: readThreads(pid) };
     this.callRate = Math.max(0, this.latest.calls - before.calls) / (usedMs - before.usedMs);
     const recent = this.window.filter((each) => usedMs - each.usedMs <= span.windowMs);
     this.window = [...(recent.length > 0 ? recent : this.window.slice(-1)), this.latest];
@@ -38,6 +40,10 @@ export class RecentWork {
 
   get threadCount(): number {
     return this.latest.threads.size;
+  }
+
+  get peakMemory(): number {
+    return Math.max(0, ...this.window.map(({ memory }) => memory));
   }
 
   /** Returns undefined until it has been watched for long enough. */

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { readPlainProcess } from '../../../../src/agent/jobs/adoption/plain-process.ts';
 import { newProgram } from '../../../../src/agent/jobs/adoption/programs.ts';
 import { type Ending, Prospect } from '../../../../src/agent/jobs/adoption/prospect.ts';
@@ -41,6 +41,17 @@ test('a program is not blamed for a stay that somebody else has ended', async ()
   expect(verdict(prospect)).toBeUndefined();
 });
 
+test('a guest is called home if its trips leave it no faster than at home', async () => {
+  const isLosingAfter = async (overheadMs: number) => {
+    const prospect = await observed();
+    vi.spyOn(prospect.recent, 'cpuShare').mockReturnValue(1 / 3);
+    prospect.beginTrial('1-100-7', worker);
+    prospect.noteStatus({ hasLeft: true, cpuMs: 2000, overheadMs, homeCpuMs: 100, departureCpuMs: 50 } as DeputyStatus);
+    return prospect.account?.isLosing;
+  };
+  expect([await isLosingAfter(2000), await isLosingAfter(4000)]).toEqual([false, true]);
+});
+
 test('a process stays for a while after it has loaded a library', async () => {
   const prospect = await observed();
   const verdicts = [1200, 1400, 1700].map((usedMs) => {
@@ -48,6 +59,16 @@ test('a process stays for a while after it has loaded a library', async () => {
     return verdict(prospect);
   });
   expect(verdicts).toEqual(['starting', 'starting', undefined]);
+});
+
+test('a process counts as large between two of its temporary arrays, but not long after the last', async () => {
+  const prospect = await observed();
+  prospect.observe({ ...worker, memory: 400e6 }, 1000, () => {});
+  const verdicts = [1100, 2500, 3500].map((usedMs) => {
+    prospect.observe(worker, usedMs, () => {});
+    return verdict(prospect);
+  });
+  expect(verdicts).toEqual(['risk', 'risk', undefined]);
 });
 
 test('calls count as regular only while they go on', async () => {

@@ -17,7 +17,7 @@ test('threads count as active while they take turns, and not while one only slee
   async function isActiveAfter(line: string, usedMs: number): Promise<boolean> {
     child.stdin.write(`${line}\n`);
     await once(child.stdout, 'data');
-    recent.sample(child.pid ?? 0, usedMs);
+    recent.sample({ pid: child.pid ?? 0, memory: 0 }, usedMs);
     return recent.hasActiveThreads();
   }
   // Linux adds to a thread's time only when it stops running.
