@@ -123,7 +123,7 @@ export const coreCommands: Readonly<Record<string, CommandEntry>> = {
   },
   job: {
     group: 'JOBS',
-    summary: 'list, migrate, checkpoint and submit jobs',
+    summary: 'list, checkpoint, restart and submit jobs',
     load: async () => (await import('./nodes/job.ts')).jobCommand,
   },
   ctl: {

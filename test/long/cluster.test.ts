@@ -11,7 +11,7 @@ import { ciNodeOptions, resumeNodes } from '../support/saved-nodes.ts';
 
 const bootSeconds = 300;
 /**
- * docs/jobs/cluster.md promises about 11 s for three nodes, but emulated machines sharing two cores are much slower.
+ * docs/reference/gossip.md says about 11 s for three nodes, but emulated machines sharing two cores are much slower.
  */
 const deathSeconds = 40;
 

@@ -21,8 +21,8 @@ afterAll(async () => {
 });
 
 describe('the queue', () => {
-  it('runs the job description of docs/jobs/slurm.md', async () => {
-    writeFileSync(queue.home('job.xml'), documented('<JobDefinition'));
+  it('runs the job description of docs/reference/commands/job.md', async () => {
+    writeFileSync(queue.home('job.xml'), documented('<JobDefinition', 'reference/commands/job.md'));
     expect(await queue.ann(`id -un; ${process.execPath} '${command}' job submit job.xml`)).toMatch(
       /^ann\nSubmitted batch job \d+$/,
     );

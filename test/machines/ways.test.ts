@@ -1,4 +1,4 @@
-// Tests every boot path in docs/nodes/booting.md, from power-on to the root, with each firmware, ROM and loader in one
+// Tests every boot path in docs/reference/boot.md, from power-on to the root, with each firmware, ROM and loader in one
 // lab.
 
 import { execFileSync } from 'node:child_process';

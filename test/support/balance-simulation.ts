@@ -55,7 +55,7 @@ export interface Outcome {
 const tick = 250;
 const second = 1000;
 const ticksPerSecond = second / tick;
-/** 16 entries per datagram, two datagrams per round (docs/jobs/cluster.md). */
+/** 16 entries per datagram, two datagrams per round (docs/reference/gossip.md). */
 const window = 16;
 /** The rules see only this many of the freshest entries, which dominate decisions, to keep 2,000 nodes feasible. */
 const seenMax = 32;

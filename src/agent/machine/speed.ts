@@ -1,4 +1,4 @@
-// Measures CPU speed when the agent first starts, then repeats the measurement a few times. See docs/jobs/cluster.md.
+// Measures CPU speed when the agent first starts, and again a few times. See docs/reference/gossip.md.
 import type { Log } from '../../base/log.ts';
 import type { AgentState } from '../settings/persistent-state.ts';
 import { hardware } from './sample.ts';

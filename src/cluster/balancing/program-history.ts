@@ -1,5 +1,5 @@
 // The history of one program at its home: how long it runs, what sending it costs, and whether its stays pay. All
-// times are milliseconds of CPU time, except `now`. See docs/jobs/adoption.md.
+// times are milliseconds of CPU time, except `now`. See docs/reference/adopted-processes.md.
 import { maxHomeShare, type StayAccount, type StayTimes } from './stay-account.ts';
 
 /** The assumed cost of a departure, until some have been measured. */

@@ -1,5 +1,5 @@
 // Weighs what one stay of an adopted process costs, its home or the program itself, against what it saves. All times
-// are milliseconds of CPU time, except `now`. See docs/jobs/adoption.md.
+// are milliseconds of CPU time, except `now`. See docs/reference/adopted-processes.md.
 
 /** A stay pays if it costs the home less than this share of the program's own computing away. */
 export const maxHomeShare = 0.7;

@@ -1,4 +1,4 @@
-// Shows which PCs can exchange programs, for `farm doctor`. Pure. See "Mixed CPUs" in docs/jobs/self-contained.md.
+// Shows which PCs can exchange programs, for `farm doctor`. Pure. See docs/jobs/mixed-cpus.md.
 import { cpuMismatch, glibcMismatch } from '../../cluster/cpu-features.ts';
 import { foldNames } from '../config/host-range.ts';
 import type { CpuKind } from '../machines/status-response.ts';

@@ -53,7 +53,8 @@ function importFindings(farm: Farm): readonly Finding[] {
   if (record === undefined) return [];
   const says = `farm.yaml lacks the changes from the import of ${printable(record.source)}; an older file may have been saved over it`;
   const remedy =
-    'delete no home, and put the newer file back or see docs/nodes/classes.md; if this is intended, run farm user undo';
+    'delete no home, and put the newer file back or see docs/reference/commands/user.md; ' +
+    'if this is intended, run farm user undo';
   return [{ check: 'accounts', state: 'warn', says, remedy }];
 }
 

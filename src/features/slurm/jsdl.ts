@@ -169,7 +169,7 @@ export function sbatchArguments(text: string, file: string): readonly string[] {
     throw new FarmError(
       'jsdl.invalid',
       `${file}:${error.message}`,
-      'docs/jobs/slurm.md lists the elements that are taken',
+      'docs/reference/commands/job.md lists the elements that are taken',
     );
   }
 }

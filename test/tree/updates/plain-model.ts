@@ -1,4 +1,4 @@
-// The rules of docs/images/private-trees.md on a plain map of paths. A path is always a file or always a directory.
+// The rules of docs/reference/file-systems.md on a plain map of paths. A path is always a file or always a directory.
 import { type Item, isBelow, parentOf } from './node.ts';
 
 const keys = ['mode', 'uid'] as const;

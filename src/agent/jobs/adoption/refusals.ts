@@ -1,5 +1,5 @@
 // Decides which plain processes stay at home. Pure. The deputy checks the rest once the process is frozen
-// (helpers/deputy/home/inspect.c). See docs/jobs/adoption.md.
+// (helpers/deputy/home/inspect.c). See docs/reference/adopted-processes.md.
 
 import { glibcMismatch } from '../../../cluster/cpu-features.ts';
 import type { MigrationBlocker } from '../../../cluster/messages/jobs.ts';

@@ -1,5 +1,5 @@
 // The balancer loop: once a second it measures local jobs, starts at most one migration and resends possibly lost
-// messages. See docs/jobs/balancing.md.
+// messages. See docs/reference/balancer.md.
 
 import { decideMigration } from '../../../cluster/balancing/balance.ts';
 import { decisionText } from '../../../cluster/balancing/decision-text.ts';

@@ -1,5 +1,5 @@
 // Describes this node for the balancer: CPU demand of non-job programs, and memory available to jobs. See
-// docs/jobs/balancing.md.
+// docs/reference/balancer.md.
 
 import type { Job } from '../../../cluster/balancing/job.ts';
 import type { MoveRates } from '../../../cluster/balancing/migration-time.ts';
