@@ -1,5 +1,5 @@
-// Computes the balancing tables of docs/benchmarks.md from fixed seeds: 40 jobs on a few nodes, and random arrivals on
-// many.
+// Computes the balancing tables of docs/reference/measurements.md from fixed seeds: 40 jobs on a few nodes, and random
+// arrivals on many.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { type Arrival, ideal, type Outcome, randomArrivals, simulate } from '../../test/support/balance-simulation.ts';
 

@@ -1,5 +1,5 @@
 // npm run bench:balance: compares the balancer with static placement and an omniscient scheduler. Simulates 1 to 2,000
-// nodes on a virtual clock and updates docs/benchmarks.md. Takes minutes, mostly for 2,000 nodes.
+// nodes on a virtual clock and updates docs/reference/measurements.md. Takes minutes, mostly for 2,000 nodes.
 //
 // --nodes 10,100: measure only these cluster sizes; print only
 // --smoke: measure 10 nodes, in a few seconds
@@ -26,7 +26,7 @@ await (values.lab === undefined ? simulated(values.nodes) : inLab(values.lab));
 
 async function simulated(nodes) {
   const { main } = /** @type {typeof import('./measure.ts')} */ (await import(await bundle('balance/measure')));
-  main(fileURLToPath(new URL('../../docs/benchmarks.md', import.meta.url)), nodes);
+  main(fileURLToPath(new URL('../../docs/reference/measurements.md', import.meta.url)), nodes);
 }
 
 async function inLab(directory) {

@@ -1,5 +1,5 @@
 // npm run bench:cluster: simulates 10 to 2,000 nodes on a virtual clock and compares with the closed-form predictions.
-// Updates docs/benchmarks.md and docs/cluster-age.svg. Takes minutes, mostly for 2,000 nodes.
+// Updates docs/reference/measurements.md and docs/cluster-age.svg. Takes minutes, mostly for 2,000 nodes.
 //
 // --nodes 10,100: simulate only these cluster sizes
 // --print: print only

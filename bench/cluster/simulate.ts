@@ -1,4 +1,5 @@
-// Computes the cluster figures of docs/benchmarks.md from fixed seeds: one row per cluster size and packet loss rate.
+// Computes the cluster figures of docs/reference/measurements.md from fixed seeds: one row per cluster size and packet
+// loss rate.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { meanAge, oldestAge } from '../../test/support/ages.ts';
@@ -106,7 +107,7 @@ function numbers(list: string): number[] {
 
 function publish(docs: string, figures: string, rows: readonly Row[]): void {
   writeFileSync(figures, `[\n${rows.map((row) => `  ${JSON.stringify(row)}`).join(',\n')}\n]\n`);
-  const page = join(docs, 'benchmarks.md');
+  const page = join(docs, 'reference/measurements.md');
   const [before = '', , after = ''] = readFileSync(page, 'utf8').split(
     /(<!-- bench:cluster -->\n(?:.|\n)*?<!-- end -->)/,
   );
