@@ -15,14 +15,11 @@ const benchmarks = [
   'cluster/agent.mjs',
   'balance/run.mjs',
   'tftp/storm.mjs',
-  'http/run.mjs',
   'registry/run.mjs',
   'tree/run.mjs',
   'conflicts/run.mjs',
   'page/run.mjs',
   'cluster/run.mjs',
-  'micro/run.mjs nfs-rpc',
-  'micro/run.mjs disk-tree',
 ];
 
 /** A run is killed after this time. */
@@ -53,6 +50,4 @@ function smoke(/** @type {string} */ name, /** @type {number} */ seconds) {
 export const smokes = benchmarks.map((name) => smoke(name, secondsMax));
 
 /** The benchmarks that need the image of the boot tests, for test/long/bench-smokes.test.ts. */
-export const imageSmokes = ['migration/run.mjs', 'visits/run.mjs', 'work/run.mjs'].map((name) =>
-  smoke(name, 2 * secondsMax),
-);
+export const imageSmokes = ['migration/run.mjs', 'work/run.mjs'].map((name) => smoke(name, 2 * secondsMax));

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { farm, makeFarm, top } from '../../test/support/farm-under-test.ts';
 
 /** Returns the root of the image with these Debian packages added. It is built once. */
-export function rootWith(name: string, packages: readonly string[] = [name]): string {
+export function rootWith(name: string, packages: readonly string[]): string {
   const images = join(top, '.farm', `${name}-images`);
   const root = join(images, name, 'current', 'root');
   if (existsSync(root)) return root;

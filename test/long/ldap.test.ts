@@ -49,7 +49,7 @@ function logIn(password: string, line: string): Promise<string> {
 }
 
 beforeAll(async () => {
-  queue = new NativeQueue('ldap', ['slapd'], false, { sssd: true });
+  queue = new NativeQueue('ldap', ['slapd'], { sssd: true });
   mkdirSync(etc('sssd'), { recursive: true });
   const request = 'req -x509 -newkey rsa:2048 -nodes -subj /CN=ldap -addext subjectAltName=IP:10.11.0.11'.split(' ');
   execFileSync('openssl', [...request, '-keyout', etc('slapd.key'), '-out', etc('sssd/ca.pem')], { stdio: 'pipe' });

@@ -5,15 +5,7 @@ import { expect, it } from 'vitest';
 import { top } from './logged.ts';
 
 /** Smoke run helpers, and benchmarks that need a built image with CRIU. */
-const others = [
-  'support/smoke.mjs',
-  'smokes.mjs',
-  'migration/run.mjs',
-  'visits/run.mjs',
-  'work/run.mjs',
-  'boot/run.mjs',
-  'node/run.mjs',
-];
+const others = ['support/smoke.mjs', 'smokes.mjs', 'migration/run.mjs', 'work/run.mjs', 'boot/run.mjs', 'node/run.mjs'];
 
 it('every benchmark with --smoke is in bench/smokes.mjs, and nothing else', async () => {
   const { smokes }: { smokes: readonly { readonly name: string }[] } = await import(join(top, 'bench/smokes.mjs'));

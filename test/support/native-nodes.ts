@@ -36,7 +36,7 @@ export interface NativeOptions {
    * `asked` (default): jobs migrate only on request. `balancing`: they spread, and avoid a node for `visitSeconds`
    * after a login.
    */
-  readonly agents?: 'asked' | 'balancing' | 'none';
+  readonly agents?: 'asked' | 'balancing';
   readonly visitSeconds?: number;
   /** Seals the nodes. Their server's state is then the file `seal.json` in `shared`. */
   readonly seal?: SealState;
@@ -164,7 +164,7 @@ export async function startNativeNodes(options: NativeOptions = {}): Promise<Nat
     return agent;
   }
   const agents = new Map<number, ChildProcessWithoutNullStreams>();
-  if (kind !== 'none') for (const node of keepers.keys()) agents.set(node, await startAgent(node));
+  for (const node of keepers.keys()) agents.set(node, await startAgent(node));
   const agentOf = (node: number): ChildProcessWithoutNullStreams => {
     const agent = agents.get(node);
     if (agent === undefined) throw new Error(`node ${node} has no agent`);

@@ -19,7 +19,6 @@ import { basename, dirname, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { parseDocument } from 'yaml';
-import { Cgroup } from '../../src/agent/jobs/self-contained/criu/cgroup.ts';
 import { ownHardware } from '../../src/agent/machine/hardware.ts';
 import { builtinOverlays } from '../../src/cli/package.ts';
 import { noFlags } from '../../src/cluster/entry.ts';
@@ -83,8 +82,9 @@ export function asAnn(directory: string, line: string): readonly string[] {
 export const timeout = { timeout: 120_000, interval: 500 } as const;
 export const bothIdle = 'n1 idle none\nn2 idle none';
 
-const ids = { n1: 1, n2: 2, n3: 3 } as const;
+const ids = { n1: 1, n2: 2 } as const;
 export type NativeNode = keyof typeof ids;
+const names: readonly NativeNode[] = ['n1', 'n2'];
 
 /** Run Slurm without systemd or cgroup controllers, which the host may not delegate. */
 const withoutSystemd = {
@@ -96,17 +96,14 @@ export class NativeQueue {
   readonly directory: string;
   readonly log: string;
   /** Per-node report overrides. The default is an idle node with the host's hardware. */
-  readonly told: Record<NativeNode, Partial<AgentReport> & { readonly block?: boolean }> = { n1: {}, n2: {}, n3: {} };
-  private readonly names: readonly NativeNode[];
+  readonly told: Record<NativeNode, Partial<AgentReport> & { readonly block?: boolean }> = { n1: {}, n2: {} };
   private readonly prefix = `fq${process.pid}`;
   private readonly cgroup: string;
   private readonly nodes = new Map<NativeNode, { readonly child: ChildProcess; readonly reporter: NodeJS.Timeout }>();
   private server: ChildProcess | undefined;
 
-  constructor(name: string, packages: readonly string[] = [], hasThird = false, settings = {}) {
+  constructor(name: string, packages: readonly string[] = [], settings = {}) {
     this.directory = makeBatchFarm(name, { packages, boots: false, settings });
-    this.names = hasThird ? ['n1', 'n2', 'n3'] : ['n1', 'n2'];
-    if (hasThird) farm(this.directory, 'add-node', '52:54:00:ba:00:03');
     this.log = join(this.directory, 'serve.log');
     this.cgroup = join(
       execFileSync('findmnt', ['-nfo', 'TARGET', '-t', 'cgroup2'], { encoding: 'utf8' }).trim(),
@@ -117,11 +114,11 @@ export class NativeQueue {
     this.addToSlurmConf('');
     for (const path of [checkpointsPath, '/home'])
       mkdirSync(sharedDirectory(this.directory, path), { recursive: true });
-    makeSpaces(['server', ...this.names].map((each) => this.space(each)));
+    makeSpaces(['server', ...names].map((each) => this.space(each)));
     const server = ['-n', this.space('server')];
     ip(...server, 'link', 'add', 'farm0', 'up', 'type', 'bridge');
     ip(...server, 'address', 'add', '10.11.0.1/24', 'broadcast', '+', 'dev', 'farm0');
-    for (const node of this.names) {
+    for (const node of names) {
       ip(
         ...server,
         'link',
@@ -294,30 +291,19 @@ export class NativeQueue {
     return this.root('farm doctor | grep batch');
   }
 
-  /** Returns the total CPU time of all nodes in ms. */
-  cpuTime(): number {
-    return new Cgroup(this.cgroup).cpuTime();
-  }
-
   /** Starts the server and all nodes, and waits until they are idle. */
   async start(): Promise<void> {
     this.startServer();
-    for (const node of this.names) this.boot(node);
+    for (const node of names) this.boot(node);
     // Nodes show 1 MB until Slurm is reconfigured with their hardware, during which commands may fail.
-    await waitForMatch(
-      () => this.root('sinfo -h -N -p all -o %m || true'),
-      new RegExp(`^${this.names.map(() => '\\d\\d+').join('\n')}$`),
-    );
-    await waitForMatch(
-      () => this.states(),
-      new RegExp(`^${this.names.map((node) => `${node} idle none`).join('\n')}$`),
-    );
+    await waitForMatch(() => this.root('sinfo -h -N -p all -o %m || true'), /^\d\d+\n\d\d+$/);
+    await waitForMatch(() => this.states(), new RegExp(`^${bothIdle}$`));
   }
 
   async close(): Promise<void> {
     for (const node of [...this.nodes.keys()]) await this.shutDown(node);
     await this.endServer('SIGTERM');
-    removeNamespaces(['server', ...this.names].map((each) => this.space(each)));
+    removeNamespaces(['server', ...names].map((each) => this.space(each)));
     if (existsSync(this.cgroup)) removeCgroup(this.cgroup);
   }
 }
