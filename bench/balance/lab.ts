@@ -61,7 +61,7 @@ export async function measureLab(choice: LabChoice, found: (row: BalanceRow) => 
       !/^ADOPT=(users|all)$/m.test(await first.on('cat /etc/openmosix/openmosix.config'))
     )
       throw new Error(
-        'plain programs are not adopted in this farm: write openmosix: { adopt: users } in its profile, or leave them out by --ways',
+        'ordinary programs are not adopted in this farm: write openmosix: { adopt: users } in its profile, or leave them out by --ways',
       );
     await limitGuestsTo(lab, machines.length);
     // Warm each node's file cache with one job.

@@ -1,6 +1,6 @@
 // Writes the measurements of a lab as a Markdown table.
 
-/** Command prefix for each start method. A plain program must be adopted. */
+/** Command prefix for each start method. An ordinary program must be adopted. */
 export const ways = { plain: '', mosrun: 'mosrun --self-contained', placed: 'mosrun -b' } as const;
 export type Way = keyof typeof ways;
 

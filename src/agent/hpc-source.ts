@@ -139,7 +139,7 @@ export function hpcSource(options: HpcSourceOptions): HpcSource {
     },
     abroad: () => options.jobs()?.abroad() ?? 0,
     jobs: () => options.jobs()?.jobs() ?? [],
-    plain: (pid) => options.jobs()?.plain(pid),
+    unlisted: (pid) => options.jobs()?.unlisted(pid),
     guests: () => options.jobs()?.guests() ?? [],
     send: (pid, place) => migration('jobs here').send(pid, place),
     lock: (pid, locked) => migration('jobs here').lock(pid, locked),

@@ -340,19 +340,19 @@ describe('mosctl bring', () => {
   });
 });
 
-describe('a plain process on a node with adoption enabled', () => {
-  const plain = hpcJob(70, { isPlain: true, thinks: '' });
+describe('an ordinary process on a node with adoption enabled', () => {
+  const ordinary = hpcJob(70, { isPlain: true, thinks: '' });
 
   test('`why` reports its migration blocker', async () => {
     const environment = toolEnvironment();
-    environment.cluster.plainList = [{ ...plain, obstacles: [socket] }];
+    environment.cluster.unlistedProcesses = [{ ...ordinary, obstacles: [socket] }];
     const out = `process 70 (awk) runs here; it is an ordinary process, which farm adopts in order to move it\nit cannot move: ${socket.message}\n  ${socket.remedy}\n`;
     expect(await environment.run(why, '70')).toMatchObject({ status: 1, out });
   });
 
   test('`migrate` requests its migration, even to its home, since its children may be away', async () => {
     const environment = toolEnvironment();
-    environment.cluster.plainList = [{ ...plain, asked: 'done' }];
+    environment.cluster.unlistedProcesses = [{ ...ordinary, asked: 'done' }];
     expect([
       (await environment.run(migrate, '70', 'home')).status,
       (await environment.run(migrate, '70', '2')).status,

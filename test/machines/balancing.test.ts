@@ -1,4 +1,4 @@
-// Tests what the balancer of plain processes learns, with real agents and deputies on the host kernel.
+// Tests what the balancer of ordinary processes learns, with real agents and deputies on the host kernel.
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { type NativeNodes, startNativeNodes } from '../support/native-nodes.ts';
 

@@ -1,4 +1,4 @@
-// Fork and forget on three machines: plain programs spread automatically, even from a private home directory, and
+// Fork and forget on three machines: ordinary programs spread automatically, even from a private home directory, and
 // guests yield to console users and shutdown, and survive a power cut.
 import { execFileSync } from 'node:child_process';
 import { chmodSync, readFileSync, statSync, writeFileSync } from 'node:fs';

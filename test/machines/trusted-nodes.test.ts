@@ -156,7 +156,7 @@ describe('a node that is not trusted', { timeout: 120_000 }, () => {
     expect(await permitted(pid)).toBe('none');
   });
 
-  test('gets the later children of a job that names it, but not those of a plain process', async () => {
+  test('gets the later children of a job that names it, but not those of an ordinary process', async () => {
     const forks = (name: string) =>
       `perl -e '${announce} select undef, undef, undef, 0.05 until -e "${name}"; wait if fork; ${announce} 1 while 1'`;
     const plain = await start(forks('go'));

@@ -1,6 +1,6 @@
-// Simulates one home and its hosts on vitest's fake timers, with the real balancer of plain processes, the real rules
-// of the hosts, and gossip that is smoothed, noisy and late.
-import { PlainProcessBalancer } from '../../src/agent/jobs/balancing/plain-migrations.ts';
+// Simulates one home and its hosts on vitest's fake timers, with the real balancer of ordinary processes, the real
+// rules of the hosts, and gossip that is smoothed, noisy and late.
+import { AdoptionBalancer } from '../../src/agent/jobs/balancing/adoption-balancer.ts';
 import { FarmError } from '../../src/base/errors.ts';
 import { decideMigration } from '../../src/cluster/balancing/balance.ts';
 import type { Job } from '../../src/cluster/balancing/job.ts';
@@ -42,7 +42,7 @@ export class AdoptionSimulation {
   private readonly workers = new Set<Worker>();
   private readonly avoided = new Set<number>();
   private readonly heard = new Map<number, { readonly load: number; readonly at: number }>();
-  private readonly balancer: PlainProcessBalancer;
+  private readonly balancer: AdoptionBalancer;
   private started = 0;
 
   constructor(scenario: Scenario) {
@@ -51,7 +51,7 @@ export class AdoptionSimulation {
     for (let count = 0; count < scenario.workers; count++) this.startWorker();
     const places = () =>
       [...this.workers].map(({ job, node, goingTo }) => ({ job: job.id, to: goingTo ?? node, goingTo, cpu: 1 }));
-    this.balancer = new PlainProcessBalancer(
+    this.balancer = new AdoptionBalancer(
       {
         now: () => Date.now(),
         after: (ms, act) => void setTimeout(act, ms),

@@ -120,8 +120,8 @@ export class HpcCluster implements HpcSource {
   jobList: HpcJob[] = [];
   guestList: HpcGuest[] = [];
   readonly jobs = () => this.jobList;
-  plainList: HpcJob[] = [];
-  readonly plain = (pid: number) => this.plainList.find((each) => each.pid === pid);
+  unlistedProcesses: HpcJob[] = [];
+  readonly unlisted = (pid: number) => this.unlistedProcesses.find((each) => each.pid === pid);
   readonly guests = () => this.guestList;
   /** The requests received, as text. */
   readonly asked: string[] = [];

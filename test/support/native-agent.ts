@@ -89,7 +89,7 @@ const migration = await startMigration({
 });
 const { source } = migration;
 ({ guests } = migration);
-const show = (pid: number) => source.jobs().find((job) => job.pid === pid) ?? source.plain(pid);
+const show = (pid: number) => source.jobs().find((job) => job.pid === pid) ?? source.unlisted(pid);
 
 async function requestAsServer([ask, pid, node]: readonly string[]): Promise<string> {
   const job = migration.reportedJobs().find((each) => each.id.startsWith(`${id}-${pid}-`))?.id;

@@ -67,7 +67,7 @@ export const readJob = objectSchema({
   asked: message,
   /** Lines about the job's checkpoints; empty for a job without checkpoints. */
   saved: listOf(maxMessages, message),
-  /** True for a plain process, which is adopted when it migrates. */
+  /** True for an ordinary process, which is adopted when it migrates. */
   isPlain: mapped(isTrue, (isPlain): boolean | undefined => isPlain || undefined),
   /** Whether it survives the loss of the other node. `needs-consent`: it is at home because it would not. */
   protection: ifPresent(enumOf(['protected', 'unprotected', 'needs-consent'])),

@@ -24,8 +24,8 @@ export interface HpcGuest {
 
 export interface JobSource {
   readonly jobs: () => readonly HpcJob[];
-  /** Describes a plain process as a job; undefined if it does not exist or adoption is off. */
-  readonly plain: (pid: number) => HpcJob | undefined;
+  /** Describes an ordinary process as a job; undefined if it does not exist or adoption is off. */
+  readonly unlisted: (pid: number) => HpcJob | undefined;
   readonly guests: () => readonly HpcGuest[];
   /** Moves a job: `place` is a node, 0 for the job's home, or -1 for the balancer's choice. @throws FarmError */
   readonly send: (pid: number, place: string) => void;
@@ -48,7 +48,7 @@ export function jobsDirectory(source: JobSource, handleWrite: WriteHandler): Liv
   });
   return pidDirectory(
     () => source.jobs(),
-    source.plain,
+    source.unlisted,
     ({ pid, uid }) => {
       const goto = (name: string): LiveFile => ({
         ...file(pid, ({ asked }) => asked),
@@ -104,7 +104,7 @@ export function guestsDirectory(source: JobSource, handleWrite: WriteHandler): L
 }
 
 function findJob(source: JobSource, pid: number): HpcJob {
-  const job = source.jobs().find((one) => one.pid === pid) ?? source.plain(pid);
+  const job = source.jobs().find((one) => one.pid === pid) ?? source.unlisted(pid);
   if (job === undefined) throw new TreeError('STALE', `job ${pid} has ended`);
   return job;
 }

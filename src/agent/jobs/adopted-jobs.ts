@@ -43,7 +43,7 @@ export function serveAdopted(
   checkpoints: OrdinaryCheckpoints,
 ): JobKind {
   guests.accept(balancer.verdict);
-  if (balancer.plain !== undefined) adoptions.start(balancer.plain);
+  if (balancer.adoption !== undefined) adoptions.start(balancer.adoption);
   stopping.addEventListener('abort', () => adoptions.close());
   const launching = {
     ...{ jobs, adoptions, nodes, place: balancer.place, onStart: report, mustOutliveHome: homeLost === 'restart' },

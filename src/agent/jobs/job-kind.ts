@@ -78,7 +78,7 @@ export function sourceForHpc(self: number, kinds: readonly JobKind[]): Migration
     abroad: () => sumOf(kinds, (kind) => kind.abroad()),
     jobs: () => kinds.flatMap((kind) => kind.jobs()),
     guests: () => kinds.flatMap((kind) => kind.guests()),
-    plain: (pid) => firstOf(kinds, (kind) => kind.unlisted?.(pid)),
+    unlisted: (pid) => firstOf(kinds, (kind) => kind.unlisted?.(pid)),
     send(pid, place) {
       const to = parseMigrationTarget(place, self);
       processWith(pid).send(to);

@@ -84,7 +84,13 @@ async function start(context: JobContext, shutdown: AbortController): Promise<Mi
   const adoption = openAdoption(context, jobs, { onGuests, onStays });
   const [{ home, hosting, move }, { adoptions }] = [contained, adoption];
   const balancer = startBalancer(node, hosting, {
-    ...{ incarnation, machine, plain: adoptions, plainGuests: adoption.guests, isSeated: context.eviction.isSeated },
+    ...{
+      incarnation,
+      machine,
+      processes: adoptions,
+      guestProcesses: adoption.guests,
+      isSeated: context.eviction.isSeated,
+    },
     views: () => viewsOf(table, node.now()),
     callTimes: () => parseCallTimes(readFileSync('/proc/self/mountstats', 'latin1'), rootsDirectory),
   });
@@ -101,7 +107,7 @@ async function start(context: JobContext, shutdown: AbortController): Promise<Mi
   try {
     const adopted = serveAdopted(context, adoption, balancer, ordinary);
     served = serveSelfContained(context, contained, balancer, { ...checkpoints, restore });
-    // To adoption, the deputy of a self-contained job may look like a plain process, so that kind is asked first.
+    // To adoption, the deputy of a self-contained job may look like an ordinary process, so that kind is asked first.
     kinds.push(served.kind, adopted);
   } catch (error) {
     shutdown.abort();

@@ -52,6 +52,6 @@ function refusal(what: string): FarmError {
   return new FarmError(
     'sealed.refused',
     `nodes of a sealed farm do not ask each other for ${what}`,
-    'only ordinary jobs, plain processes and /mfs work between them',
+    'only ordinary jobs, ordinary processes and /mfs work between them',
   );
 }

@@ -1,4 +1,4 @@
-// migrate: migrates a job or plain process and waits for the result. See openMosix migrate(1).
+// migrate: migrates a job or ordinary process and waits for the result. See openMosix migrate(1).
 import { existsSync } from 'node:fs';
 import { FarmError } from '../../base/errors.ts';
 import { allNodes, findNode, type Hpc, homeJobs, jobOrProcess, selfNode } from './hpc.ts';

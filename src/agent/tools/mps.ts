@@ -42,7 +42,7 @@ export const mps: Tool = async (args, { hpc, out, ps, isTerminal }) => {
   return /\n./.test(listed) ? exitOk : exitNo;
 };
 
-/** Returns the listed jobs, and the plain processes that may be computing, in some thread. */
+/** Returns the listed jobs, and the ordinary processes that may be computing, in some thread. */
 function jobsAmong(ps: string, locate: ProcessLocator, hpc: Hpc): readonly HpcJob[] {
   return parseRows(ps).flatMap(({ pid, stat, time }) => {
     const { node, job } = locate(pid);

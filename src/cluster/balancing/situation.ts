@@ -22,11 +22,11 @@ export interface LocalNode {
   readonly rates: MoveRates;
 }
 
-/** Decides how closely a node looks at its plain processes. */
+/** Decides how closely a node looks at its ordinary processes. */
 export interface HomeState {
   /** Above this demand in CPUs, processes wait for each other. */
   readonly crowdedCpus: number;
-  /** Plain processes are using CPU time. */
+  /** Ordinary processes are using CPU time. */
   readonly isComputing: boolean;
   /** They wait for CPUs, while another node has an idle one. */
   readonly isOverloaded: boolean;

@@ -1,4 +1,4 @@
-// Moves one plain process away from its home and back, by driving its deputy (helpers/deputy/home/home.c).
+// Moves one ordinary process away from its home and back, by driving its deputy (helpers/deputy/home/home.c).
 // stay/rules.ts decides what follows from each step.
 
 import { existsSync } from 'node:fs';
@@ -31,7 +31,7 @@ import {
 } from './deputy-program.ts';
 import type { MosrunJobs } from './mosrun-jobs.ts';
 import { namedBy, permittedNodes, untrustedError } from './permitted-nodes.ts';
-import { type PlainProcess, readPlainProcess } from './plain-process.ts';
+import { type ProcessInfo, readProcessInfo } from './process-info.ts';
 import type { Programs } from './programs.ts';
 import { Prospect } from './prospect.ts';
 import { blockersOf, isGraphical, isWrittenByOthers } from './refusals.ts';
@@ -84,7 +84,7 @@ export interface AdoptedProcessOptions {
 export interface Move {
   readonly to: number;
   readonly reason: MoveReason;
-  readonly offerOf: (process: PlainProcess) => JobOffer;
+  readonly offerOf: (process: ProcessInfo) => JobOffer;
 }
 
 export class AdoptedProcess {
@@ -229,17 +229,17 @@ export class AdoptedProcess {
   }
 
   /** Returns undefined if the process has ended. */
-  read(): PlainProcess | undefined {
-    const process = readPlainProcess(this.record.pid);
+  read(): ProcessInfo | undefined {
+    const process = readProcessInfo(this.record.pid);
     return process?.start === this.record.start && process.state !== 'Z' ? process : undefined;
   }
 
   /** Returns its CPU time on all nodes. */
-  usedMs({ ticks }: PlainProcess): number {
+  usedMs({ ticks }: ProcessInfo): number {
     return ticks * tickMs + this.record.awayMs + (this.stay.status?.cpuMs ?? 0);
   }
 
-  blockersOf(process: PlainProcess): readonly MigrationBlocker[] {
+  blockersOf(process: ProcessInfo): readonly MigrationBlocker[] {
     if (!existsSync(deputyProgram())) {
       const { message, hint = '' } = missingProgramError();
       return [{ code: 'deputy', message, remedy: hint }];
@@ -351,7 +351,7 @@ export class AdoptedProcess {
     }
   }
 
-  private readOrThrow(): PlainProcess {
+  private readOrThrow(): ProcessInfo {
     const process = this.read();
     if (process === undefined) throw new FarmError('process.changed', `process ${this.record.pid} has ended`);
     return process;
@@ -376,7 +376,7 @@ export class AdoptedProcess {
   }
 
   /** Returns the terms on which a process at home can leave. Throws `FarmError` if it cannot. */
-  private async inspect(process: PlainProcess, move: Move) {
+  private async inspect(process: ProcessInfo, move: Move) {
     const { pid } = process;
     const job = this.options.jobs.of(pid);
     const [blocker] = this.blockersOf(process);

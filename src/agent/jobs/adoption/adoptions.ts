@@ -1,4 +1,4 @@
-// Tracks this node's plain processes: which are CPU-bound, which have been adopted, and what users ask of them. The
+// Tracks this node's ordinary processes: which are CPU-bound, which have been adopted, and what users ask of them. The
 // balancer, /hpc and the server treat them as jobs. See docs/jobs/adoption.md.
 
 import { freemem } from 'node:os';
@@ -26,7 +26,7 @@ import { type Hold, otherWaysHint } from './holds.ts';
 import { JobPlacement } from './job-placement.ts';
 import { type Locks, openLocks } from './locks.ts';
 import { describePermitted, inBoth, namedBy, noPermittedNode } from './permitted-nodes.ts';
-import { ancestorsOf, type PlainProcess } from './plain-process.ts';
+import { ancestorsOf, type ProcessInfo } from './process-info.ts';
 import { Programs } from './programs.ts';
 import { createStayRevoker, type RevocableStay } from './revocation.ts';
 import { findRecords, readAdoptionRecord } from './state-files.ts';
@@ -237,7 +237,7 @@ export class Adoptions {
     for (const process of [record, ...others]) signalProcess(process, signal);
   }
 
-  /** Describes a plain process in /hpc's job format; undefined for an unknown pid. */
+  /** Describes an ordinary process in /hpc's job format; undefined for an unknown pid. */
   describe(pid: number): Omit<HpcJob, 'thinks'> | undefined {
     const one = this.track(pid);
     one?.refresh();
@@ -320,7 +320,7 @@ export class Adoptions {
   }
 
   /** Returns the balancer's choice for a process, or why it stays. */
-  private choose(one: AdoptedProcess, process: PlainProcess): number | string | undefined {
+  private choose(one: AdoptedProcess, process: ProcessInfo): number | string | undefined {
     if (!one.isHome) return `it runs on node ${one.stay.node}, whose balancer decides`;
     if (this.busy.lacksPermittedNode(one)) return noPermittedNode;
     const job = this.busy.jobOf(one, process);

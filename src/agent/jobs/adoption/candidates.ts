@@ -1,5 +1,5 @@
-// Finds the busy plain processes at home, and describes them to the balancer: what each demands, where it may go, and
-// what holds it back.
+// Finds the busy ordinary processes at home, and describes them to the balancer: what each demands, where it may go,
+// and what holds it back.
 import { hintedRatio, type Job } from '../../../cluster/balancing/job.ts';
 import type { HomeState } from '../../../cluster/balancing/situation.ts';
 import type { AdoptMode } from '../../settings/openmosix-config.ts';
@@ -10,7 +10,7 @@ import { consentedNodes } from './consent.ts';
 import { type Hold, holdFor } from './holds.ts';
 import type { MosrunJobs } from './mosrun-jobs.ts';
 import { inBoth, noPermittedNode } from './permitted-nodes.ts';
-import { type PlainProcess, readPlainProcess } from './plain-process.ts';
+import { type ProcessInfo, readProcessInfo } from './process-info.ts';
 import { minSteadyMs, ProcessScanner } from './process-scanner.ts';
 import { originOf } from './refusals.ts';
 import { YoungProcesses } from './young-processes.ts';
@@ -23,7 +23,7 @@ export interface CandidatesOptions {
   /** Returns this node's network traffic, in bytes per second. */
   readonly networkRate: () => number;
   readonly jobs: MosrunJobs;
-  readonly track: (process: PlainProcess) => AdoptedProcess | undefined;
+  readonly track: (process: ProcessInfo) => AdoptedProcess | undefined;
   readonly isLocked: (pid: number) => boolean;
   /** Called when it turns out between two searches that a process may leave now or in a moment. */
   readonly onCandidate: () => void;
@@ -34,7 +34,7 @@ type Activity = Pick<Computing, 'cpu' | 'data' | 'steady'>;
 /** A busy process, as of the latest search. */
 interface Found {
   readonly one: AdoptedProcess;
-  readonly process: PlainProcess;
+  readonly process: ProcessInfo;
   job: Job;
   readonly isBlocked: boolean;
 }
@@ -135,7 +135,7 @@ export class Candidates {
   }
 
   /** Returns why the balancer skips a process at home that could migrate. */
-  holdOf(one: AdoptedProcess, process: PlainProcess): Hold | undefined {
+  holdOf(one: AdoptedProcess, process: ProcessInfo): Hold | undefined {
     const job = this.options.jobs.of(process.pid);
     if (this.options.which === 'users' && originOf(process) !== 'session' && job === undefined)
       return { message: 'it was started by a service, and this node adopts only user programs (adopt: users)' };
@@ -161,7 +161,7 @@ export class Candidates {
     return objection && holdFor(objection);
   }
 
-  jobOf(one: AdoptedProcess, process: PlainProcess): Job {
+  jobOf(one: AdoptedProcess, process: ProcessInfo): Job {
     const { self } = this.node;
     const { hint, allowed } = this.options.jobs.of(process.pid) ?? {};
     const { cpu = 0, data, steady = 0 } = this.activityOf(one) ?? {};
@@ -216,10 +216,10 @@ export class Candidates {
       this.young.forget(pid);
       if (this.found.get(pid)?.process !== process) this.consider(process);
     }
-    for (const pid of this.young.busy.keys()) if (measured.has(pid)) this.consider(readPlainProcess(pid));
+    for (const pid of this.young.busy.keys()) if (measured.has(pid)) this.consider(readProcessInfo(pid));
   }
 
-  private consider(process: PlainProcess | undefined): void {
+  private consider(process: ProcessInfo | undefined): void {
     if (process === undefined) return;
     // On an overloaded node, daemons wait for the CPU and so look busy. Tracking them would add to the overload.
     const isDaemon = originOf(process) === 'system' && !this.options.jobs.of(process.pid);

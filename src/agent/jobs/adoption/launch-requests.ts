@@ -8,7 +8,7 @@ import type { Log } from '../../../base/log.ts';
 import { mosrunNames } from '../../../cluster/mosrun-names.ts';
 import { announceAgent, createDeputiesDirectory, removeEntry, watchDeputies } from '../mosrun/deputies-directory.ts';
 import { deputyProgram } from './deputy-program.ts';
-import { type PlainProcess, readPlainProcess } from './plain-process.ts';
+import { type ProcessInfo, readProcessInfo } from './process-info.ts';
 
 export type Launch =
   /** `file`: the argument of `farm-deputy exec`. */
@@ -23,7 +23,7 @@ const [openIntervalMs, openAttempts] = [5, 200];
 export function serveLaunchRequests(
   directory: string,
   log: Log,
-  decide: (process: PlainProcess) => Promise<Launch>,
+  decide: (process: ProcessInfo) => Promise<Launch>,
 ): () => void {
   const pending = new Set<string>();
 
@@ -32,8 +32,8 @@ export function serveLaunchRequests(
     const entry = lstatSync(path, { throwIfNoEntry: false });
     if (entry === undefined) return; // inotify also reports deletions
     if (!entry.isFIFO()) return removeEntry(path);
-    const mosrunOf = (uid: number): PlainProcess | undefined => {
-      const process = readPlainProcess(Number(name));
+    const mosrunOf = (uid: number): ProcessInfo | undefined => {
+      const process = readProcessInfo(Number(name));
       return process && mosrunNames.includes(process.name) && process.uids.every((id) => id === uid)
         ? process
         : undefined;

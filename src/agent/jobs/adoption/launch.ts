@@ -1,4 +1,4 @@
-// Decides how a mosrun starts its program: as a plain process, which moves by adoption, or as a self-contained job.
+// Decides how a mosrun starts its program: as an ordinary process, which moves by adoption, or as a self-contained job.
 import { readFile, readlink } from 'node:fs/promises';
 import { FarmError } from '../../../base/errors.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
@@ -19,7 +19,7 @@ import { whyDeputyIsUnavailable } from './deputy-program.ts';
 import type { Launch } from './launch-requests.ts';
 import type { MosrunJobs } from './mosrun-jobs.ts';
 import { inBoth, permittedNodes } from './permitted-nodes.ts';
-import type { PlainProcess } from './plain-process.ts';
+import type { ProcessInfo } from './process-info.ts';
 
 export interface LaunchOptions {
   readonly jobs: MosrunJobs;
@@ -34,7 +34,7 @@ export interface LaunchOptions {
 }
 
 /** Throws `FarmError` if the command is invalid, or its node is down or takes no guests. */
-export async function launch(node: ThisNode, options: LaunchOptions, process: PlainProcess): Promise<Launch> {
+export async function launch(node: ThisNode, options: LaunchOptions, process: ProcessInfo): Promise<Launch> {
   const { pid, start, name, uids } = process;
   const [argv, environment, directory] = await Promise.all([
     readStrings(pid, 'cmdline'),

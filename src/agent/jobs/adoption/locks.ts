@@ -1,9 +1,9 @@
-// Records which plain processes are locked against migration, as empty tmpfs files that survive agent restarts.
+// Records which ordinary processes are locked against migration, as empty tmpfs files that survive agent restarts.
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError } from '../../../base/errors.ts';
 import { statOf } from '../proc/processes.ts';
-import { ancestorsOf } from './plain-process.ts';
+import { ancestorsOf } from './process-info.ts';
 
 export interface Locks {
   /** Returns true if the process or, as in openMosix, an ancestor is locked. */

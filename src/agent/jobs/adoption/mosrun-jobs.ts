@@ -1,5 +1,5 @@
-// Records the ordinary mosrun jobs of this node. Such a job is a plain process with its descendants, and the options
-// of its mosrun apply to each of them. The records are in /run, for the next agent.
+// Records the ordinary mosrun jobs of this node. Such a job is an ordinary process with its descendants, and the
+// options of its mosrun apply to each of them. The records are in /run, for the next agent.
 import { chownSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { removeTree } from '../../../base/files/remove-tree.ts';
@@ -7,7 +7,7 @@ import type { JobId } from '../../../cluster/job-id.ts';
 import { deputyOf, jobIdOf } from '../mosrun/job-ids.ts';
 import { childrenOf, statOf } from '../proc/processes.ts';
 import { isRunning } from './deputy-program.ts';
-import { ancestorsOf } from './plain-process.ts';
+import { ancestorsOf } from './process-info.ts';
 import { findRecords, type MosrunJob, type NamedNodes, readMosrunJob, writeState } from './state-files.ts';
 
 /** Users can open the file that is theirs, but list nothing. */

@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs';
 import { ownCpuTime } from '../../machine/cpu-usage.ts';
 import { type Computing, scanProcesses } from './computing.ts';
-import { type PlainProcess, readPlainProcess } from './plain-process.ts';
+import { type ProcessInfo, readProcessInfo } from './process-info.ts';
 
 const [minIntervalMs, maxIntervalMs] = [2000, 30_000];
 /** The fraction of one CPU that scans may use. */
@@ -23,7 +23,7 @@ export interface ScannerOptions {
 export class ProcessScanner {
   intervalMs = minIntervalMs;
   /** The processes that were CPU-bound at the latest scan. */
-  busy: readonly PlainProcess[] = [];
+  busy: readonly ProcessInfo[] = [];
 
   private readonly options: ScannerOptions;
   private activities = new Map<number, Computing>();
@@ -46,7 +46,7 @@ export class ProcessScanner {
     this.activities = scanProcesses(this.activities, elapsed, self);
     this.busy = [...this.activities]
       .filter(([, { steady }]) => steady >= minSteadyMs)
-      .flatMap(([pid]) => readPlainProcess(pid) ?? []);
+      .flatMap(([pid]) => readProcessInfo(pid) ?? []);
     this.intervalMs = Math.min(maxIntervalMs, Math.max(minIntervalMs, (cpuTime() - began) / cpuBudget));
   }
 

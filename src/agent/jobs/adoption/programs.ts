@@ -3,7 +3,7 @@ import { readFile, readlink } from 'node:fs/promises';
 import { basename, resolve } from 'node:path';
 import { LruCache } from '../../../base/lru-cache.ts';
 import { ProgramHistory } from '../../../cluster/balancing/program-history.ts';
-import type { PlainProcess } from './plain-process.ts';
+import type { ProcessInfo } from './process-info.ts';
 import { UnfitNodes } from './unfit-nodes.ts';
 
 const maxPrograms = 256;
@@ -41,7 +41,7 @@ export class Programs {
   private readonly known = new LruCache<string, Program>({ maxEntries: maxPrograms });
 
   /** Returns the program of a process that is at home. `isPortable`: mosrun --portable. Throws read errors. */
-  async of({ pid, parent, uids }: PlainProcess, isPortable: boolean): Promise<Program> {
+  async of({ pid, parent, uids }: ProcessInfo, isPortable: boolean): Promise<Program> {
     const executable = await readlink(`/proc/${pid}/exe`);
     const isInterpreter = interpreters.test(basename(executable));
     const args = isInterpreter ? (await readFile(`/proc/${pid}/cmdline`, 'utf8')).split('\0').slice(1) : [];

@@ -6,7 +6,7 @@ import type { Objection } from '../../../cluster/balancing/program-history.ts';
 import { StayAccount } from '../../../cluster/balancing/stay-account.ts';
 import type { ThisNode } from '../node/this-node.ts';
 import { isRunning } from './deputy-program.ts';
-import type { PlainProcess } from './plain-process.ts';
+import type { ProcessInfo } from './process-info.ts';
 import { newProgram, type Program } from './programs.ts';
 import { RecentWork } from './recent-work.ts';
 import type { DeputyStatus } from './state-files.ts';
@@ -32,7 +32,7 @@ export class Prospect {
   account: StayAccount | undefined;
 
   private readonly node: Pick<ThisNode, 'now' | 'log'>;
-  private readonly programOf: (process: PlainProcess) => Promise<Program>;
+  private readonly programOf: (process: ProcessInfo) => Promise<Program>;
   private name: string | undefined;
   private sharedBytes = 0;
   /** Its CPU time on all nodes, when it was last seen. */
@@ -44,13 +44,13 @@ export class Prospect {
   private traced: { readonly account: StayAccount; readonly deputyMs?: number } | undefined;
   private trial: { readonly job: string; readonly bytes: number; readonly cpuShare: number | undefined } | undefined;
 
-  constructor(node: Pick<ThisNode, 'now' | 'log'>, programOf: (process: PlainProcess) => Promise<Program>) {
+  constructor(node: Pick<ThisNode, 'now' | 'log'>, programOf: (process: ProcessInfo) => Promise<Program>) {
     this.node = node;
     this.programOf = programOf;
   }
 
   /** Takes note of a busy process at home. */
-  observe(process: PlainProcess, usedMs: number, onIdentified: () => void): void {
+  observe(process: ProcessInfo, usedMs: number, onIdentified: () => void): void {
     if (process.name !== this.name) void this.identify(process, onIdentified);
     this.program.history.noteWorkAtHome(Math.max(0, usedMs - this.usedMs));
     this.usedMs = usedMs;
@@ -64,7 +64,7 @@ export class Prospect {
 
   /** Returns why it should not leave now. `ignoresCalls`: mosrun -c. `isRequested`: any mosrun. */
   objection(
-    process: PlainProcess,
+    process: ProcessInfo,
     ignoresCalls: boolean,
     isRequested = false,
   ): Objection | { readonly kind: 'starting' } | undefined {
@@ -84,12 +84,12 @@ export class Prospect {
   }
 
   /** Returns the memory that it is expected to send. */
-  bytesOf({ memory }: Pick<PlainProcess, 'memory'>): number {
+  bytesOf({ memory }: Pick<ProcessInfo, 'memory'>): number {
     return Math.max(0, memory - this.sharedBytes);
   }
 
   /** Has the next stay judged. */
-  beginTrial(job: string, process: PlainProcess): void {
+  beginTrial(job: string, process: ProcessInfo): void {
     this.trial = { job, bytes: this.bytesOf(process), cpuShare: this.recent.cpuShare() };
     this.program.history.beginTrial(job, this.node.now());
   }
@@ -148,7 +148,7 @@ export class Prospect {
   }
 
   /** These files can block, so the balancer does not wait for them. */
-  private async identify(process: PlainProcess, onIdentified: () => void): Promise<void> {
+  private async identify(process: ProcessInfo, onIdentified: () => void): Promise<void> {
     this.name = process.name;
     this.isIdentified = false;
     try {

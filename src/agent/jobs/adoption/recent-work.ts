@@ -1,7 +1,7 @@
 // Measures how a busy process at home has worked lately: its calls, threads, memory and share of a CPU. All times are
 // milliseconds. See proc_pid_io(5) and sched-stats.rst.
 import { ifExists, numbersIn, readTextOrEmpty } from '../proc/processes.ts';
-import type { PlainProcess } from './plain-process.ts';
+import type { ProcessInfo } from './process-info.ts';
 
 /** Two samples are at least this much CPU time apart. */
 const minSampleMs = 30;
@@ -24,7 +24,7 @@ export class RecentWork {
   private latest: Sample = { usedMs: 0, calls: 0, memory: 0, threads: new Map() };
   private window: readonly Sample[] = [];
 
-  sample({ pid, memory }: Pick<PlainProcess, 'pid' | 'memory'>, usedMs: number): void {
+  sample({ pid, memory }: Pick<ProcessInfo, 'pid' | 'memory'>, usedMs: number): void {
     const before = this.latest;
     if (usedMs - before.usedMs < minSampleMs) return;
     this.latest = { usedMs, calls: countReadsAndWrites(pid), memory, threads: readThreads(pid) };

@@ -1,9 +1,9 @@
-// Decides which plain processes stay at home. Pure. The deputy checks the rest once the process is frozen
+// Decides which ordinary processes stay at home. Pure. The deputy checks the rest once the process is frozen
 // (helpers/deputy/home/inspect.c). See docs/reference/adopted-processes.md.
 
 import { glibcMismatch } from '../../../cluster/cpu-features.ts';
 import type { MigrationBlocker } from '../../../cluster/messages/jobs.ts';
-import type { PlainProcess } from './plain-process.ts';
+import type { ProcessInfo } from './process-info.ts';
 
 /** Login services, whose processes belong to users. */
 const logins =
@@ -26,7 +26,7 @@ export function originOf({
   hasLogin,
   parent,
   pid,
-}: Pick<PlainProcess, 'cgroup' | 'hasLogin' | 'parent' | 'pid'>): Origin {
+}: Pick<ProcessInfo, 'cgroup' | 'hasLogin' | 'parent' | 'pid'>): Origin {
   if (pid <= 2 || parent === 2 || placed.test(cgroup) || desktop.test(cgroup)) return 'system';
   if (userService.test(cgroup)) return 'service';
   if (cgroup.startsWith('/user.slice/') || logins.test(cgroup)) return 'session';
@@ -39,7 +39,7 @@ const realTimePolicies: readonly number[] = [1, 2, 6];
 
 /** `deputy`: the pid of its deputy, if it has one. `isInJob`: mosrun has started it, so it may move even as a daemon. */
 export function blockersOf(
-  process: PlainProcess,
+  process: ProcessInfo,
   deputy: number | undefined,
   isInJob = false,
 ): readonly MigrationBlocker[] {

@@ -17,11 +17,11 @@ import type { Hosting } from '../self-contained/job/hosting.ts';
 import { jobMeter } from '../self-contained/job/job-meter.ts';
 import { createStatusReporter } from '../self-contained/job/status-reports.ts';
 import { type DriverOptions, MigrationDriver } from '../self-contained/migration/driver.ts';
+import type { AdoptableProcesses, GuestProcesses } from './adoption-balancer.ts';
+import { AdoptionBalancer } from './adoption-balancer.ts';
 import type { BalancerInputs, MachineSnapshot } from './local-node.ts';
 import { backgroundDemand, contention, describeLocalNode, nextBackgroundLoad } from './local-node.ts';
 import { createJobPlacer } from './placement.ts';
-import type { PlainGuests, PlainProcesses } from './plain-migrations.ts';
-import { PlainProcessBalancer } from './plain-migrations.ts';
 import { serveMigrationRequests } from './requested-migrations.ts';
 
 /** After a migration, background load is not sampled for this long, to exclude CRIU's and the agent's work. */
@@ -40,9 +40,9 @@ export interface BalancerOptions extends Pick<DriverOptions, 'incarnation' | 'fa
   /** Returns true while a user sits at this node. */
   readonly isSeated: () => boolean;
   /** Adoption candidates. */
-  readonly plain?: PlainProcesses | undefined;
+  readonly processes?: AdoptableProcesses | undefined;
   /** Other nodes' adopted processes that compute here. */
-  readonly plainGuests?: PlainGuests | undefined;
+  readonly guestProcesses?: GuestProcesses | undefined;
 }
 
 export type Balancer = ReturnType<typeof startBalancer>;
@@ -61,7 +61,7 @@ export function startBalancer(node: ThisNode, hosting: Hosting, options: Balance
     own: () => describeLocalNode(self, options.machine(), background.value, rates()),
     jobs: () => [
       ...[...jobs.values()].map((hosted) => toBalancerJob(hosted, now())),
-      ...(options.plainGuests?.jobs() ?? []),
+      ...(options.guestProcesses?.jobs() ?? []),
     ],
     views: options.views,
     underWay: () => driver.underWay(),
@@ -79,15 +79,15 @@ export function startBalancer(node: ThisNode, hosting: Hosting, options: Balance
   const measureJobs = jobMeter(node, jobs, options.callTimes);
   const reportToHomes = createStatusReporter(node, jobs, (id) => driver.holds(id) === 'runs');
   const requested = serveMigrationRequests(node, hosting, inputs, offer);
-  const plain =
-    options.plain &&
-    new PlainProcessBalancer(node, options.plain, {
+  const adoption =
+    options.processes &&
+    new AdoptionBalancer(node, options.processes, {
       ...inputs,
       demand: () => background.latest,
       utilization,
-      hasLeft: plainHasLeft,
+      hasLeft: processHasLeft,
     });
-  const underWay = (): PendingMigrations => (plain ?? inputs).underWay();
+  const underWay = (): PendingMigrations => (adoption ?? inputs).underWay();
   const isMoving = (): boolean => underWay().leaving.length + underWay().arriving.length > 0;
 
   hosting.onChange(() => {
@@ -107,7 +107,7 @@ export function startBalancer(node: ThisNode, hosting: Hosting, options: Balance
   async function sample(): Promise<void> {
     const machine = options.machine();
     const jobUsage = await measureJobs(contention(machine));
-    const { working = 0, waiting = 0 } = options.plainGuests?.measure() ?? {};
+    const { working = 0, waiting = 0 } = options.guestProcesses?.measure() ?? {};
     if (isMoving()) background.quietUntil = now() + settleTimeMs;
     if (jobUsage === undefined) return;
     const usage = { working: jobUsage.working + working, waiting: jobUsage.waiting + waiting };
@@ -120,15 +120,15 @@ export function startBalancer(node: ThisNode, hosting: Hosting, options: Balance
       .jobs()
       .map((job) => (jobs.get(job.id)?.request ? { ...job, cantMove: ['a user has requested its migration'] } : job));
     const moves = underWay();
-    const leaving = [...moves.leaving, ...(options.plainGuests?.leaving() ?? [])];
+    const leaving = [...moves.leaving, ...(options.guestProcesses?.leaving() ?? [])];
     const decision = decideMigration(inputs.own(), free, inputs.views(), { ...moves, leaving }, now());
     lastDecision = decisionText(decision);
     if (decision.kind === 'move') await offerIfFree(decision.job, decision.to, decision.reason);
-    else if (!isClosed) lastDecision = plain?.round() ?? lastDecision;
+    else if (!isClosed) lastDecision = adoption?.round() ?? lastDecision;
   }
 
   async function offerIfFree(id: JobId, to: number, reason: MoveReason): Promise<void> {
-    if (options.plainGuests?.send(id, to, reason)) return;
+    if (options.guestProcesses?.send(id, to, reason)) return;
     const hosted = jobs.get(id);
     if (hosted === undefined || hosted.goingTo !== undefined) return;
     if ((await refreshBlockers(hosted, now())).length === 0 && hosted.request === undefined) offer(hosted, to, reason);
@@ -152,7 +152,7 @@ export function startBalancer(node: ThisNode, hosting: Hosting, options: Balance
     return Math.min(1, working / cpus);
   }
 
-  function plainHasLeft(cpu: number): void {
+  function processHasLeft(cpu: number): void {
     background.value = Math.max(0, background.value - cpu);
   }
 
@@ -175,7 +175,7 @@ export function startBalancer(node: ThisNode, hosting: Hosting, options: Balance
     place: createJobPlacer(node, inputs),
     send: requested.send,
     verdict,
-    plain,
+    adoption,
     /** Describes the last decision. */
     lastDecision: (): string => lastDecision,
     /** Counts incoming migrations. */

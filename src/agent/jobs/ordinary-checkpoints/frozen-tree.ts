@@ -10,7 +10,7 @@ import injectProgram from '../../../helpers/checkpoint/inject.pl' with { type: '
 import type { AdoptedProcess } from '../adoption/adopted-process.ts';
 import type { Adoptions } from '../adoption/adoptions.ts';
 import { isRunning, signalProcess } from '../adoption/deputy-program.ts';
-import { readPlainProcess } from '../adoption/plain-process.ts';
+import { readProcessInfo } from '../adoption/process-info.ts';
 import { deputyOf } from '../mosrun/job-ids.ts';
 import { cgroupsTop } from '../proc/cgroups.ts';
 import { numbersIn, treeStats } from '../proc/processes.ts';
@@ -36,7 +36,7 @@ export function freezerOf(id: JobId): string {
 }
 
 function cgroupPathOf(pid: number): string | undefined {
-  const process = readPlainProcess(pid);
+  const process = readProcessInfo(pid);
   return process && join(cgroupsTop(), process.cgroup, '.');
 }
 
@@ -166,6 +166,6 @@ const threadsOf = (pid: number): readonly number[] => numbersIn(`/proc/${pid}/ta
 /** A process has one tracer at most, so its deputy must make room for CRIU. Returns false if it does not obey. */
 function setTracing({ record: { pid, deputy } }: AdoptedProcess, isOn: boolean): Promise<boolean> {
   signalProcess(deputy, isOn ? 'SIGUSR2' : 'SIGUSR1');
-  const hasObeyed = (thread: number): boolean => (readPlainProcess(thread)?.tracer === deputy?.pid) === isOn;
+  const hasObeyed = (thread: number): boolean => (readProcessInfo(thread)?.tracer === deputy?.pid) === isOn;
   return waitUntil(() => !isRunning(deputy) || threadsOf(pid).every(hasObeyed), detachTimeoutMs);
 }

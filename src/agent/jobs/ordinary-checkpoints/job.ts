@@ -15,7 +15,7 @@ import becomeMosrun from '../../../helpers/checkpoint/become-mosrun.pl' with { t
 import type { AdoptedProcess } from '../adoption/adopted-process.ts';
 import type { Adoptions } from '../adoption/adoptions.ts';
 import { deputyProgram } from '../adoption/deputy-program.ts';
-import { readPlainProcess } from '../adoption/plain-process.ts';
+import { readProcessInfo } from '../adoption/process-info.ts';
 import { type MosrunJob, writeState } from '../adoption/state-files.ts';
 import type { ThisNode } from '../node/this-node.ts';
 import { instructionsOf } from '../proc/instructions.ts';
@@ -134,7 +134,7 @@ export class OrdinaryJob {
     const caller = await this.caller();
     const found = await survey(pids, this.record.files, inherited);
     await assertSavable(pids, found);
-    const memory = pids.reduce((bytes, pid) => bytes + (readPlainProcess(pid)?.memory ?? 0), 0);
+    const memory = pids.reduce((bytes, pid) => bytes + (readProcessInfo(pid)?.memory ?? 0), 0);
     const draft = await this.options.store.begin(this.record.id, memory);
     try {
       await dumpTree(tree, found, draft.directory);

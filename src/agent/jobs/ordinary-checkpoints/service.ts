@@ -9,7 +9,7 @@ import { restorableCall } from '../../../cluster/messages/jobs.ts';
 import type { CheckpointSummary } from '../../../cluster/messages/server/jobs.ts';
 import { isRunning } from '../adoption/deputy-program.ts';
 import type { MosrunJobs } from '../adoption/mosrun-jobs.ts';
-import { readPlainProcess } from '../adoption/plain-process.ts';
+import { readProcessInfo } from '../adoption/process-info.ts';
 import { findRecords, type MosrunJob } from '../adoption/state-files.ts';
 import { runPeriodically, type ThisNode } from '../node/this-node.ts';
 import { sessionLeaderOf, supersededReason } from '../notices/kill-notices.ts';
@@ -204,7 +204,7 @@ export class OrdinaryCheckpoints {
 
   private notifySuperseded(job: OrdinaryJob): void {
     const { pid, start } = job.record;
-    const process = readPlainProcess(pid);
+    const process = readProcessInfo(pid);
     if (process?.start !== start || this.notified.has(job)) return;
     this.notified.add(job);
     const [uid = 0] = process.uids;

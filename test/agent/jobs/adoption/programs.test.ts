@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { expect, onTestFinished, test } from 'vitest';
-import { readPlainProcess } from '../../../../src/agent/jobs/adoption/plain-process.ts';
+import { readProcessInfo } from '../../../../src/agent/jobs/adoption/process-info.ts';
 import { Programs, programName } from '../../../../src/agent/jobs/adoption/programs.ts';
 import { YoungProcesses } from '../../../../src/agent/jobs/adoption/young-processes.ts';
 
@@ -21,7 +21,7 @@ test.each([
 });
 
 test('each user has her own history of a program, and old ones are dropped', async () => {
-  const self = readPlainProcess(process.pid) ?? expect.unreachable();
+  const self = readProcessInfo(process.pid) ?? expect.unreachable();
   const programs = new Programs();
   const of = (uid: number) => programs.of({ ...self, uids: [uid] }, false);
   const first = await of(1000);

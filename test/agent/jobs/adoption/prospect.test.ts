@@ -1,12 +1,12 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { readPlainProcess } from '../../../../src/agent/jobs/adoption/plain-process.ts';
+import { readProcessInfo } from '../../../../src/agent/jobs/adoption/process-info.ts';
 import { newProgram } from '../../../../src/agent/jobs/adoption/programs.ts';
 import { type Ending, Prospect } from '../../../../src/agent/jobs/adoption/prospect.ts';
 import type { DeputyStatus } from '../../../../src/agent/jobs/adoption/state-files.ts';
 
-const worker = { ...(readPlainProcess(process.pid) ?? expect.unreachable()), memory: 1e6, isForked: true };
+const worker = { ...(readProcessInfo(process.pid) ?? expect.unreachable()), memory: 1e6, isForked: true };
 const verdict = (prospect: Prospect) => prospect.objection(worker, true)?.kind;
 
 async function observed(): Promise<Prospect> {
@@ -81,7 +81,7 @@ test('calls count as regular only while they go on', async () => {
     }
   }
   await echo(1);
-  const cat = readPlainProcess(child.pid ?? 0) ?? expect.unreachable();
+  const cat = readProcessInfo(child.pid ?? 0) ?? expect.unreachable();
   const prospect = new Prospect({ now: () => 0, log() {} }, async () => newProgram());
   async function verdictAt(usedMs: number, echoes: number): Promise<boolean | undefined> {
     await echo(echoes);

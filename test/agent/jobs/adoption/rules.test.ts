@@ -1,7 +1,7 @@
 // Tests the adoption rules that need no kernel: process origin, CPU use, blockers and CPU features.
 import { describe, expect, test } from 'vitest';
 import { type Counters, computed } from '../../../../src/agent/jobs/adoption/computing.ts';
-import type { PlainProcess } from '../../../../src/agent/jobs/adoption/plain-process.ts';
+import type { ProcessInfo } from '../../../../src/agent/jobs/adoption/process-info.ts';
 import {
   blockersOf,
   isGraphical,
@@ -71,7 +71,7 @@ describe('detection of sustained CPU use', () => {
   });
 });
 
-const ordinary: PlainProcess = {
+const ordinary: ProcessInfo = {
   ...{
     pid: 800,
     name: 'awk',
@@ -88,7 +88,7 @@ const ordinary: PlainProcess = {
   ...{ cgroup: '/user.slice/user-1000.slice/session-3.scope', isSandboxed: false, isForked: false, libraryBytes: 0 },
 };
 
-test.each<[string, Partial<PlainProcess>, readonly string[]]>([
+test.each<[string, Partial<ProcessInfo>, readonly string[]]>([
   ['an ordinary program', {}, []],
   ['a program that its deputy follows', { tracer: 900 }, []],
   ['a program in a debugger', { tracer: 901 }, ['traced']],

@@ -1,4 +1,4 @@
-// Reads /proc for a plain process, which is one outside any self-contained job. Reads are synchronous, since these
+// Reads /proc for an ordinary process, which is one outside any self-contained job. Reads are synchronous, since these
 // files never block on a disk or server.
 
 import { readlinkSync } from 'node:fs';
@@ -12,7 +12,7 @@ import {
   statOf,
 } from '../proc/processes.ts';
 
-export interface PlainProcess extends ProcessStat {
+export interface ProcessInfo extends ProcessStat {
   readonly name: string;
   /** The real, effective, saved and file system ids. */
   readonly uids: readonly number[];
@@ -37,7 +37,7 @@ const noLogin = '4294967295';
 let ownNamespaces: string | undefined;
 
 /** Returns undefined if the process has ended. */
-export function readPlainProcess(pid: number): PlainProcess | undefined {
+export function readProcessInfo(pid: number): ProcessInfo | undefined {
   const text = (name: string): string => readTextOrEmpty(`/proc/${pid}/${name}`);
   const [stat, status] = [text('stat'), text('status')];
   if (stat === '' || status === '') return undefined;

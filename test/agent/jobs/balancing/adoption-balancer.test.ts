@@ -1,10 +1,10 @@
-// Tests when the balancer adopts a plain process, with the real rules.
+// Tests when the balancer adopts an ordinary process, with the real rules.
 
 import { expect, test } from 'vitest';
 import {
-  type PlainBalancerInputs,
-  PlainProcessBalancer,
-} from '../../../../src/agent/jobs/balancing/plain-migrations.ts';
+  AdoptionBalancer,
+  type AdoptionBalancerInputs,
+} from '../../../../src/agent/jobs/balancing/adoption-balancer.ts';
 import { FarmError } from '../../../../src/base/errors.ts';
 import type { Job } from '../../../../src/cluster/balancing/job.ts';
 import { initialRates } from '../../../../src/cluster/balancing/migration-time.ts';
@@ -39,7 +39,7 @@ function nodeWith(count: number, more: Partial<Job> = {}, own = {}, guests = 0) 
       ...more,
     };
   });
-  const fixture: PlainBalancerInputs = {
+  const fixture: AdoptionBalancerInputs = {
     demand: () => count,
     utilization: () => 1,
     hasLeft() {},
@@ -67,7 +67,7 @@ function nodeWith(count: number, more: Partial<Job> = {}, own = {}, guests = 0) 
 function adoptedOf(...node: Parameters<typeof nodeWith>): readonly string[] {
   const { loops, fixture } = nodeWith(...node);
   const asked: { job: string; to: number }[] = [];
-  const moves = new PlainProcessBalancer(
+  const moves = new AdoptionBalancer(
     clock,
     { ...found(loops), leaving: () => asked, move: (job, to) => new Promise(() => asked.push({ job, to })) },
     fixture,
@@ -105,8 +105,8 @@ test.each([
 ])('after the error %s, the balancer avoids %i nodes', async (code, count) => {
   const { loops, fixture } = nodeWith(6);
   const failure = Promise.resolve(new FarmError(code, 'it stays'));
-  const plain = { ...found(loops), leaving: () => [], move: () => failure };
-  const moves = new PlainProcessBalancer(clock, plain, fixture);
+  const processes = { ...found(loops), leaving: () => [], move: () => failure };
+  const moves = new AdoptionBalancer(clock, processes, fixture);
   moves.round();
   await failure;
   expect(moves.underWay().refused.size).toBe(count);

@@ -1,4 +1,4 @@
-// Applies the balancing rules to the plain processes whose home is this node. While it is overloaded and other CPUs
+// Applies the balancing rules to the ordinary processes whose home is this node. While it is overloaded and other CPUs
 // are idle, it does so several times a second.
 
 import { errorMessage, FarmError } from '../../../base/errors.ts';
@@ -22,7 +22,7 @@ import type { ThisNode } from '../node/this-node.ts';
 import type { BalancerInputs } from './local-node.ts';
 
 /** Implemented by adoption/adoptions.ts. */
-export interface PlainProcesses {
+export interface AdoptableProcesses {
   /** Looks for busy processes. Returns true if one may leave now or in a moment. */
   search(state: HomeState): boolean;
   candidates(): readonly Job[];
@@ -33,15 +33,15 @@ export interface PlainProcesses {
 }
 
 /** Implemented by adoption/guests.ts. */
-export interface PlainGuests {
+export interface GuestProcesses {
   jobs(): readonly Job[];
   leaving(): PendingMigrations['leaving'];
   measure(): { readonly working: number; readonly waiting: number };
   send(id: JobId, to: number, reason: MoveReason): boolean;
 }
 
-export interface PlainBalancerInputs extends BalancerInputs {
-  /** Returns the CPUs that plain processes have demanded in the last second. */
+export interface AdoptionBalancerInputs extends BalancerInputs {
+  /** Returns the CPUs that ordinary processes have demanded in the last second. */
   readonly demand: () => number;
   /** Returns the share of this node's CPU time that was used in the last second. */
   readonly utilization: () => number;
@@ -51,7 +51,7 @@ export interface PlainBalancerInputs extends BalancerInputs {
   readonly cpuTime?: () => number;
 }
 
-/** Plain processes are not scanned below this load. */
+/** Ordinary processes are not scanned below this load. */
 const minBackgroundCpus = 0.2;
 /** Fixed cost of a move by the deputy, which needs no CRIU. */
 const moveOverheadMs = 100;
@@ -65,16 +65,16 @@ const maxLeaving = 8;
 const noiseCpus = 0.5;
 /** Quick rounds use at most `cpus` of a CPU over `averaged` rounds, and go on for `lingerMs` after their cause. */
 const quickRounds = { minIntervalMs: 100, cpus: 0.02, averaged: 8, lingerMs: 1500 };
-const ordinaryRoundMs = 1000;
+const usualRoundMs = 1000;
 
 type Clock = Pick<ThisNode, 'now' | 'after' | 'log'>;
 
 const hasIdleCpu = (view: NodeView): boolean => demandOf(view) < view.cpus - noiseCpus;
 
-export class PlainProcessBalancer {
+export class AdoptionBalancer {
   private readonly node: Clock;
-  private readonly plain: PlainProcesses;
-  private readonly inputs: PlainBalancerInputs;
+  private readonly processes: AdoptableProcesses;
+  private readonly inputs: AdoptionBalancerInputs;
   private readonly refused = new Map<number, number>();
   private readonly loads = new ExpectedLoads();
   private overloadedUntil = 0;
@@ -83,18 +83,18 @@ export class PlainProcessBalancer {
   private roundMs = 0;
   private isRoundDue = false;
 
-  constructor(node: Clock, plain: PlainProcesses, inputs: PlainBalancerInputs) {
+  constructor(node: Clock, processes: AdoptableProcesses, inputs: AdoptionBalancerInputs) {
     this.node = node;
-    this.plain = plain;
+    this.processes = processes;
     this.inputs = inputs;
   }
 
-  /** Returns the migrations of both jobs and plain processes that are in progress. */
+  /** Returns the migrations of both jobs and ordinary processes that are in progress. */
   underWay(): PendingMigrations {
     const moves = this.inputs.underWay();
     return {
       ...moves,
-      leaving: [...moves.leaving, ...this.plain.leaving()],
+      leaving: [...moves.leaving, ...this.processes.leaving()],
       refused: new Map([...this.refused, ...moves.refused]),
     };
   }
@@ -104,7 +104,7 @@ export class PlainProcessBalancer {
     const { cpuTime = ownCpuTime } = this.inputs;
     const [now, began] = [this.node.now(), cpuTime()];
     const state = this.homeState();
-    if (this.plain.search(state)) this.hopefulUntil = now + quickRounds.lingerMs;
+    if (this.processes.search(state)) this.hopefulUntil = now + quickRounds.lingerMs;
     const decision = this.startMoves();
     this.roundMs += (cpuTime() - began - this.roundMs) / quickRounds.averaged;
     if (state.isOverloaded && now < this.hopefulUntil) this.scheduleRound();
@@ -131,7 +131,7 @@ export class PlainProcessBalancer {
    */
   shareAtHome(): number {
     const [{ cpus }, demand] = [this.inputs.own(), this.inputs.demand()];
-    return demand < cpus - noiseCpus ? 1 : cpus / this.plain.sent().reduce((sum, { cpu }) => sum + cpu, demand);
+    return demand < cpus - noiseCpus ? 1 : cpus / this.processes.sent().reduce((sum, { cpu }) => sum + cpu, demand);
   }
 
   /** `host`: the node that the process is to leave, unless that is its home. */
@@ -178,7 +178,7 @@ export class PlainProcessBalancer {
 
   private scheduleRound(): void {
     const delayMs = Math.max(quickRounds.minIntervalMs, this.roundMs / quickRounds.cpus);
-    if (this.isRoundDue || delayMs >= ordinaryRoundMs) return;
+    if (this.isRoundDue || delayMs >= usualRoundMs) return;
     this.isRoundDue = true;
     this.later(delayMs, () => {
       this.isRoundDue = false;
@@ -198,7 +198,7 @@ export class PlainProcessBalancer {
 
   private startMoves(): string | undefined {
     let first: Decision | undefined;
-    for (let count = this.plain.leaving().length; count < maxLeaving; count++) {
+    for (let count = this.processes.leaving().length; count < maxLeaving; count++) {
       const { own, jobs, candidates } = this.situation();
       if (candidates.every(({ cantMove }) => cantMove.length > 0)) break;
       const views = this.views();
@@ -214,7 +214,7 @@ export class PlainProcessBalancer {
   /** Like `underWay`, but a full node has to wait while a less loaded one is only busy with an arrival. */
   private moves(views: readonly NodeView[]): PendingMigrations {
     const moves = this.underWay();
-    const receiving = new Set(this.plain.leaving().map(({ to }) => to));
+    const receiving = new Set(this.processes.leaving().map(({ to }) => to));
     const least = Math.min(...views.filter(({ id }) => receiving.has(id)).map(({ load }) => load));
     const refused = new Map(moves.refused);
     for (const view of views)
@@ -223,7 +223,7 @@ export class PlainProcessBalancer {
   }
 
   private async move({ job, to, reason }: Decision & { kind: 'move' }, cpu: number): Promise<void> {
-    const error = await this.plain.move(job, to, reason);
+    const error = await this.processes.move(job, to, reason);
     const isOwnFailure = error instanceof FarmError && /^(?:process|job|checkpoint)\./.test(error.code);
     if (error === undefined) this.inputs.hasLeft(cpu);
     else if (!isOwnFailure) this.refused.set(to, this.node.now() + refusalPauseMs);
@@ -232,13 +232,13 @@ export class PlainProcessBalancer {
   }
 
   private views(): readonly NodeView[] {
-    return this.loads.correct(this.inputs.views(), this.plain.sent(), this.node.now());
+    return this.loads.correct(this.inputs.views(), this.processes.sent(), this.node.now());
   }
 
   /** Returns this node with the candidates as jobs instead of background load. */
   private situation(): { readonly own: LocalNode; readonly jobs: readonly Job[]; readonly candidates: readonly Job[] } {
     const machine = this.inputs.own();
-    const candidates = this.plain.candidates();
+    const candidates = this.processes.candidates();
     const demand = Math.min(machine.background, this.inputs.demand());
     const others = Math.max(0, demand - candidates.reduce((sum, { cpu }) => sum + cpu, 0));
     // Many deputies that wake at once look like load, but take little from the candidates unless the CPUs are full.
