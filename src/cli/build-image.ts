@@ -22,6 +22,7 @@ import { imageKeyFile } from '../server/node-files.ts';
 import { currentVersion, followIds } from './id-warnings.ts';
 import { openInterrupts } from './interrupts.ts';
 import { agentDirectory } from './package.ts';
+import { printWarnings } from './print-warnings.ts';
 import { openProgress } from './progress.ts';
 import { sizeText } from './text.ts';
 
@@ -83,11 +84,7 @@ export async function buildWithProgress(farm: string, recipe: string, sign = fal
       );
     followIds(farm, image.name, before, () => recordIds(farm, image.name, ids));
     const stored = findVersion(farm, `${image.name}/${image.version}`);
-    for (const { says, remedy } of [
-      ...imageSecretFindings(stored),
-      ...findIneffectiveFiles(join(stored.directory, 'root')),
-    ])
-      console.error(`warning: ${says}\n  ${remedy}`);
+    printWarnings([...imageSecretFindings(stored), ...findIneffectiveFiles(join(stored.directory, 'root'))]);
     if (image.lacksSnapshot !== undefined)
       progress.done(
         `note: the agent of these nodes starts without a snapshot, which takes longer: ${image.lacksSnapshot}`,

@@ -1,6 +1,6 @@
 // Prints findings as a command's warnings.
 import type { Finding } from '../farm/explain/finding.ts';
 
-export function printWarnings(findings: readonly Pick<Finding, 'says' | 'remedy'>[]): void {
-  for (const { says, remedy } of findings) process.stderr.write(`warning: ${says}\n  ${remedy}\n`);
+export function printWarnings(findings: readonly Pick<Finding, 'message' | 'hint'>[]): void {
+  for (const { message, hint } of findings) process.stderr.write(`warning: ${message}\n  ${hint}\n`);
 }

@@ -7,11 +7,11 @@ export async function warnIfRejected(directory: string): Promise<void> {
   try {
     const rejection = await fetchRejection(directory);
     if (rejection === undefined) return;
-    const says = `this change does not reach the nodes, because farm serve has rejected farm.yaml: ${rejection.reason}`;
-    printWarnings([{ says, remedy: rejection.hint ?? 'correct that, and the change applies' }]);
+    const message = `this change does not reach the nodes, because farm serve has rejected farm.yaml: ${rejection.reason}`;
+    printWarnings([{ message, hint: rejection.hint ?? 'correct that, and the change applies' }]);
   } catch (error) {
     if (!(error instanceof FarmError)) throw error;
-    const says = `farm could not check whether the server has taken this change: ${error.message}`;
-    printWarnings([{ says, remedy: 'farm status shows whether it has rejected farm.yaml' }]);
+    const message = `farm could not check whether the server has taken this change: ${error.message}`;
+    printWarnings([{ message, hint: 'farm status shows whether it has rejected farm.yaml' }]);
   }
 }

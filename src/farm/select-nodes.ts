@@ -128,6 +128,6 @@ function named({ nodes }: NodeSetFarm, term: string): readonly Node[] {
   return found.filter((node) => node !== undefined);
 }
 
-function missing(message: string, remedy: string): FarmError {
-  return new FarmError('nodes.missing', message, remedy);
+function missing(message: string, hint: string): FarmError {
+  return new FarmError('nodes.missing', message, hint);
 }

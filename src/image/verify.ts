@@ -17,12 +17,12 @@ import { type ManifestEntry, parseMtree } from './formats/mtree.ts';
 import { type ImageManifest, versionOf } from './manifest.ts';
 
 /**
- * `path` is relative to the version's directory, one character per byte. `says` is a message fragment such as `is
+ * `path` is relative to the version's directory, one character per byte. `message` follows the path, as in `is
  * missing`.
  */
 export interface FileMismatch {
   readonly path: string;
-  readonly says: string;
+  readonly message: string;
 }
 
 /** Large enough to make system call overhead negligible. */
@@ -47,19 +47,19 @@ export function verifyVersion(
   };
   const check = (path: string, wanted: { readonly size: number; readonly sha256: string | undefined }): void => {
     const found = statsOf(`${top}/${path}`);
-    const says = found === undefined ? 'is missing' : checkContent(`${top}/${path}`, found, wanted, onRead);
-    if (says !== undefined) mismatches.push({ path, says });
+    const message = found === undefined ? 'is missing' : checkContent(`${top}/${path}`, found, wanted, onRead);
+    if (message !== undefined) mismatches.push({ path, message });
   };
   if (versionOf(manifest.contents) !== version)
-    mismatches.push({ path: 'manifest.json', says: `is of version ${versionOf(manifest.contents)}` });
+    mismatches.push({ path: 'manifest.json', message: `is of version ${versionOf(manifest.contents)}` });
   for (const [path, content] of Object.entries(manifest.contents)) check(path, content);
   const entries = rootEntries(`${top}/root.mtree`, mismatches);
   for (const entry of entries ?? []) {
     const path = entry.path === '.' ? 'root' : `root/${entry.path}`;
     if (entry.kind === 'file') check(path, entry);
     else {
-      const says = checkKind(`${top}/${path}`, entry);
-      if (says !== undefined) mismatches.push({ path, says });
+      const message = checkKind(`${top}/${path}`, entry);
+      if (message !== undefined) mismatches.push({ path, message });
     }
   }
   // Skip this check if root.mtree is unreadable, or every path would be reported as extra.
@@ -72,7 +72,7 @@ export function verifyVersion(
     const parentDirectories = new Set([...known].flatMap(parentsOf));
     for (const path of walkPaths(top, ''))
       if (!known.has(path) && !parentDirectories.has(path) && !isSnapshotName(path))
-        mismatches.push({ path, says: 'does not belong there' });
+        mismatches.push({ path, message: 'does not belong there' });
   }
   return mismatches.sort((a, b) => (a.path < b.path ? -1 : a.path > b.path ? 1 : 0));
 }
@@ -81,7 +81,8 @@ function rootEntries(path: string, mismatches: FileMismatch[]): readonly Manifes
   try {
     return parseMtree(readFileSync(Buffer.from(path, 'latin1')));
   } catch (error) {
-    if (error instanceof WireError) mismatches.push({ path: 'root.mtree', says: `cannot be read: ${error.message}` });
+    if (error instanceof WireError)
+      mismatches.push({ path: 'root.mtree', message: `cannot be read: ${error.message}` });
     else if (systemCode(error) !== 'ENOENT') throw error; // a missing root.mtree was already reported
     return undefined;
   }

@@ -6,6 +6,7 @@ import type { Log } from '../base/log.ts';
 import { fullBudget } from '../base/log-budget.ts';
 import type { HttpResponse } from '../boot/http/responses.ts';
 import type { HttpRequest } from '../boot/http/server.ts';
+import { findingJson } from '../farm/explain/finding.ts';
 import { isReporting } from '../farm/machines/status.ts';
 import { allOperations, handleApiRequest } from './api/dispatch.ts';
 import type { PageFeature } from './api/operation.ts';
@@ -59,7 +60,8 @@ export function openPage(parts: PageParts, options: PageOptions): Page {
   const roles = features.flatMap(({ role }) => role ?? []);
   const describeAccount: DescribeAccount = (user) =>
     Object.assign({}, ...features.map((feature) => feature.describeAccount?.(user)));
-  const problems = () => features.flatMap((feature) => feature.problems?.(live.directory, clock.now()) ?? []);
+  const problems = () =>
+    features.flatMap((feature) => feature.problems?.(live.directory, clock.now()) ?? []).map(findingJson);
   const api: Api = {
     ...parts,
     operations: allOperations(features),

@@ -7,6 +7,7 @@ import type { UserAccount } from '../farm/config/users/accounts.ts';
 import { overlayFindings } from '../farm/explain/doctor.ts';
 import { conflictFindings } from '../farm/explain/doctor-conflicts.ts';
 import { nodeFindings } from '../farm/explain/doctor-nodes.ts';
+import { type Finding, findingJson } from '../farm/explain/finding.ts';
 import { noConflicts } from '../farm/machines/conflict-summary.ts';
 import { type FarmStatus, isReporting } from '../farm/machines/status.ts';
 import { isAway } from '../farm/machines/status-progress.ts';
@@ -117,19 +118,16 @@ export function findProblems(
   { nodes, faults = [], damagedImages = [], problems = [], conflicts = noConflicts }: FarmStatus,
   now: number,
 ): readonly Problem[] {
-  const images = damagedImages.map(
-    ({ image, error, hint }): Problem => ({ check: `image ${image}`, state: 'bad', says: error, remedy: hint }),
-  );
-  const ofFeatures = problems.map(
-    ({ check, reason, hint }): Problem => ({ check, state: 'warn', says: reason, remedy: hint }),
-  );
-  return [
-    ...images,
+  const findings: readonly Finding[] = [
+    ...damagedImages.map(
+      ({ image, error, hint }): Finding => ({ check: `image ${image}`, state: 'bad', message: error, hint }),
+    ),
     ...nodeFindings(nodes, now),
     ...overlayFindings(faults),
     ...conflictFindings(conflicts),
-    ...ofFeatures,
+    ...problems.map(({ check, reason, hint }): Finding => ({ check, state: 'warn', message: reason, hint })),
   ];
+  return findings.map(findingJson);
 }
 
 function byMessage(troubles: readonly Problem[]): readonly (readonly [string, Problem])[] {

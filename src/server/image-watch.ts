@@ -66,8 +66,8 @@ export class ImageWatch {
       : noProblems;
     this.logProblems(published);
     const versions = nextVersions(published.farm);
-    for (const { says, remedy } of nodeIdChangeFindings(directory, this.versions, versions))
-      this.log('warn', 'image.ids-changed', { says, remedy });
+    for (const { message, hint } of nodeIdChangeFindings(directory, this.versions, versions))
+      this.log('warn', 'image.ids-changed', { reason: message, hint });
     this.versions = versions;
   }
 

@@ -40,7 +40,10 @@ const six = [broadwell, coffeeLake, arrowLake, zen1, zen3, zen5];
 function serverWith(...cpus: readonly (readonly string[])[]) {
   const server = new CommonInstructions();
   for (const [index, flags] of cpus.entries()) server.take(`n${index + 1}`, instructionFlagsIn(flags));
-  return { common: server.common(() => true), doctor: cpuFindings(server.kinds(() => true)).map(({ says }) => says) };
+  return {
+    common: server.common(() => true),
+    doctor: cpuFindings(server.kinds(() => true)).map(({ message }) => message),
+  };
 }
 
 /** Starts a program with code of its own, which also executes CPUID. */

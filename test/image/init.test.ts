@@ -210,7 +210,7 @@ describe.skipIf(busybox === undefined)('a node', () => {
       { [`${usb}/idVendor`]: '0bda', [`${usb}/idProduct`]: '8157', [`${usb}:1.0/bInterfaceClass`]: 'ff' },
       /no network card is on the PCI bus.*\nthe USB device 0bda:8157 has no driver/,
     ],
-  ])('shows the id of a NIC that %s, and the remedy', (_what, more, text) => {
+  ])('shows the id of a NIC that %s, and the hint', (_what, more, text) => {
     expect(boot({ nic: 'none', more, seconds: 8 }).output).toMatch(text);
   });
 

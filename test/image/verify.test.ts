@@ -18,7 +18,7 @@ afterEach(() => rmSync(images, { recursive: true }));
 
 function faults(): readonly string[] {
   const manifest = JSON.parse(readFileSync(join(directory, 'manifest.json'), 'utf8'));
-  return verifyVersion(directory, version, manifest, () => {}).map(({ path, says }) => `${path} ${says}`);
+  return verifyVersion(directory, version, manifest, () => {}).map(({ path, message }) => `${path} ${message}`);
 }
 
 describe('an unmodified image', () => {

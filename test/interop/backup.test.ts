@@ -421,7 +421,7 @@ describe.skipIf(lacking !== undefined)(
         /shared\/home: a symlink to .*absent, which is missing\n.*\nstatus 2/,
       );
       expect(backupFindings(directory, Date.now())).toMatchObject([
-        { state: 'warn', says: expect.stringContaining('lacks files') },
+        { state: 'warn', message: expect.stringContaining('lacks files') },
       ]);
       mkdirSync(join(top, 'absent', 'ann'), { recursive: true });
       rmSync(place, { recursive: true });

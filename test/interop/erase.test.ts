@@ -20,7 +20,7 @@ const write = (name: string, text?: string): string => put(school.directory, nam
 const openCount = (): number => school.farm.users.filter(({ hasLeft }) => !hasLeft).length;
 const findings = (): string =>
   historyFindings(loadFarm(school.directory))
-    .map(({ says }) => says)
+    .map(({ message }) => message)
     .join();
 
 function homeOfAlice(): string {

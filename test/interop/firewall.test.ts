@@ -25,7 +25,7 @@ async function setRules(rules: string): Promise<void> {
 
 /** Returns what doctor would say of the same rules for an unsealed farm. */
 async function unsealedFinding(): Promise<string | undefined> {
-  return firewallFindings(unsealed, parseFilterTables({ nftables: await lab.sh('nft list ruleset') }))[0]?.says;
+  return firewallFindings(unsealed, parseFilterTables({ nftables: await lab.sh('nft list ruleset') }))[0]?.message;
 }
 
 beforeAll(() => lab.start());

@@ -2,7 +2,7 @@
 import { expect } from 'vitest';
 import { run } from '../../src/base/processes.ts';
 import { tunnelAddress } from '../../src/cluster/tunnel.ts';
-import type { Finding } from '../../src/farm/explain/finding.ts';
+import type { FindingJson } from '../../src/farm/explain/finding.ts';
 import { command } from '../support/farm-under-test.ts';
 import { type Machine, SealedFarm, serverAddress } from './sealed-farm.ts';
 
@@ -49,8 +49,10 @@ export class FirewalledFarm extends SealedFarm {
     return findings[0]?.remedy?.replace('run at every boot: ', '').split('; ') ?? [];
   }
 
-  private async findings(): Promise<readonly Finding[]> {
-    const all: readonly Finding[] = JSON.parse(await this.sh(`${command} -C ${this.directory} doctor --json || true`));
+  private async findings(): Promise<readonly FindingJson[]> {
+    const all: readonly FindingJson[] = JSON.parse(
+      await this.sh(`${command} -C ${this.directory} doctor --json || true`),
+    );
     return all.filter(({ check }) => check === 'firewall');
   }
 }

@@ -197,7 +197,7 @@ it('commands warn that a user or node does not arrive while the server rejects f
 
 describe('farm doctor', () => {
   const findings = (): readonly string[] =>
-    homeFindings(loadFarm(directory)).map(({ state, says }) => `${state} ${says}`);
+    homeFindings(loadFarm(directory)).map(({ state, message }) => `${state} ${message}`);
   function made(name: string, uid: number): void {
     mkdirSync(home(name), { recursive: true });
     chownSync(home(name), uid, uid);

@@ -352,7 +352,7 @@ describe('a container image', () => {
     expect(
       farm('import', 'render', `${host}/lab/render:v3`, '--insecure', '--kernel-from', 'donor', '--loaders', 'loaders'),
     ).toMatch(
-      /note: with `root: nfs` these programs lose their capabilities.* \/usr\/bin\/ping .*\n.*\nON ITS NODES.*\nboot +no +the root has no \/sbin\/init.*\n +remedy: install the equivalent of these Debian packages: systemd-sysv .*\n(?:.*\n)*image render [0-9a-f]{12}, kernel 6\.1\.0-10\n$/,
+      /note: with `root: nfs` these programs lose their capabilities.* \/usr\/bin\/ping .*\n.*\nON ITS NODES.*\nboot +no +the root has no \/sbin\/init.*\n +hint: install the equivalent of these Debian packages: systemd-sysv .*\n(?:.*\n)*image render [0-9a-f]{12}, kernel 6\.1\.0-10\n$/,
     );
     expect(existsSync(join(images, 'render/current'))).toBe(true);
     rmSync(at('auth.json'));

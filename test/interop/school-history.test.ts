@@ -150,7 +150,7 @@ describe('an older farm.yaml that is saved over an import', () => {
     school.as('dyew', 'echo home >dyew/diary; echo yews >classes/class-7a/trip');
     writeFileSync(school.path('farm.yaml'), older);
     await school.settle();
-    expect(doctor(school).map(({ says }) => says)).toEqual([expect.stringContaining('the import of list.csv')]);
+    expect(doctor(school).map(({ message }) => message)).toEqual([expect.stringContaining('the import of list.csv')]);
     expect((await startYear()).stderr).toContain('farm user remove dyew2 and farm user add dyew --uid 1008');
     await school.run('user', 'remove', 'dyew2');
     await school.run('user', 'add', 'dyew', '--uid', '1008', '--full-name', 'Dan Yew', '--no-password');

@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Finding } from '../../src/farm/explain/finding.ts';
+import type { FindingJson } from '../../src/farm/explain/finding.ts';
 import { seeded } from '../support/balance-simulation.ts';
 import { makeFarm } from '../support/farm-under-test.ts';
 import { haSetting, steps } from '../support/ha-chapter.ts';
@@ -94,7 +94,7 @@ const locksGoOn = () =>
   growth('locks are granted', (witness) => [witness.lines('counted').length, witness.lines('refused').length]);
 
 async function doctor(server: Server): Promise<readonly string[]> {
-  const findings: readonly Finding[] = JSON.parse(await server.ssh(`${steps.at(-1)?.command} --json; true`));
+  const findings: readonly FindingJson[] = JSON.parse(await server.ssh(`${steps.at(-1)?.command} --json; true`));
   const checks = ['pacemaker', 'votes', 'fencing', 'drbd', 'clocks', 'servers'];
   return findings
     .filter(({ check }) => checks.includes(check))

@@ -98,7 +98,7 @@ describe('a server without apt', () => {
     const output = onServer('image', 'import', 'el8', makeStandIn('el8'));
     expect(output).toMatch(/^cluster +yes +with farm's own Node.js, Perl$/m);
     expect(output).toMatch(/^users +no +those of farm.yaml need systemd 249, and this is 247$/m);
-    expect(output).toMatch(/^ +remedy: farm image exec el8 -- dnf install -y munge slurm-slurmd /m);
+    expect(output).toMatch(/^ +hint: farm image exec el8 -- dnf install -y munge slurm-slurmd /m);
   });
 
   it('packs set-id bits and owners with mksquashfs 4.4, as far as the kernel can unpack them', () => {

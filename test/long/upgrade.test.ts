@@ -5,7 +5,7 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parseDocument } from 'yaml';
-import type { Finding } from '../../src/farm/explain/finding.ts';
+import type { FindingJson } from '../../src/farm/explain/finding.ts';
 import type { JobOverview } from '../../src/farm/jobs/messages.ts';
 import type { Lab } from '../../src/lab/lab.ts';
 import { labOf, onConsole, prepareForTests, top, waitForNodes } from '../support/farm-under-test.ts';
@@ -48,8 +48,8 @@ describe('an upgrade in place', { timeout: 1_800_000 }, () => {
 
   const on = (node: string, line: string) => onConsole(lab, node, line, 400);
   const jobs = (): JobOverview['jobs'] => farmJson('job', 'list').jobs;
-  const imageFindings = (): readonly Finding[] =>
-    farmJson('doctor').filter(({ check, state }: Finding) => check.startsWith('image') && state !== 'ok');
+  const imageFindings = (): readonly FindingJson[] =>
+    farmJson('doctor').filter(({ check, state }: FindingJson) => check.startsWith('image') && state !== 'ok');
 
   /** Resolves when all nodes see each other, and returns the versions of their agents. */
   async function versionsInCluster(since = 0): Promise<readonly (string | undefined)[]> {

@@ -38,7 +38,7 @@ test('nodes with the same problem share one alert; nodes that are off, booting o
     node(6, 'up'),
     node(7, 'off'),
   ];
-  expect(nodeFindings(nodes, 60_000).map(({ says }) => says)).toEqual([
+  expect(nodeFindings(nodes, 60_000).map(({ message }) => message)).toEqual([
     'n[1-2]: the node has stopped reporting, although it was not shut down',
   ]);
   expect(nodeFindings(nodes, 3_600_000).map((finding) => finding.nodes)).toEqual([['n1', 'n2'], ['n3']]);

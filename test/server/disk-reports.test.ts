@@ -90,13 +90,14 @@ it('doctor names the node that saturates a disk', async () => {
     {
       check: 'disk 0:300',
       state: 'warn',
-      says: 'files are slow, because the disk with shared/home is busy 90% of the time; it is used most by n2 (80%), farm serve (20%)',
-      remedy: expect.stringMatching(/^look on n2 /),
+      message:
+        'files are slow, because the disk with shared/home is busy 90% of the time; it is used most by n2 (80%), farm serve (20%)',
+      hint: expect.stringMatching(/^look on n2 /),
     },
   ]);
 });
 
 it('doctor blames no node if several use the disk alike', async () => {
   const [finding] = diskFindings(await activityOf(busyWith({ '10.11.0.1': 5, '10.11.0.2': 6 })), '/lab');
-  expect(finding?.remedy).toMatch(/^look on this server .* move shared\/home to a faster disk$/);
+  expect(finding?.hint).toMatch(/^look on this server .* move shared\/home to a faster disk$/);
 });

@@ -118,7 +118,7 @@ describe('shim', () => {
     expect(await status()).not.toContain('shim');
     seconds(20);
     expect(await status()).toEqual(hint);
-    expect(nodeFindings(bootTracker.status().nodes, Date.now())).toMatchObject([{ state: 'warn', remedy: hint }]);
+    expect(nodeFindings(bootTracker.status().nodes, Date.now())).toMatchObject([{ state: 'warn', hint }]);
     expect(log.mock.calls).toMatchObject([['warn', 'loader.not-started', { node: 'n1', hint }]]);
     bootTracker.reached(address, 'dhcp', 'efi-x64 rom');
     seconds(20);

@@ -17,6 +17,7 @@ import { LiveFarm, type Published } from '../../farm/published/live.ts';
 import { findTemplate, type OverlayTemplate, overlayTemplates } from '../../farm/published/overlay-templates.ts';
 import { farmDirectory } from '../options.ts';
 import { builtinOverlays } from '../package.ts';
+import { printWarnings } from '../print-warnings.ts';
 import { programFiles } from '../program-files.ts';
 
 export const nodeOption = ['--node <node>', 'apply to this node only'] as const;
@@ -73,8 +74,8 @@ function assertOverlaysValid(live: LiveFarm): void {
 }
 
 function warnIfIneffective(farm: Farm, path: string): void {
-  for (const { says, remedy } of ineffectiveOverlayFindings(farm, trialOverlay(farm, farm.directory, builtinOverlays)))
-    if (says.startsWith(`${path}:`)) process.stderr.write(`warning: ${says}\n  ${remedy}\n`);
+  const findings = ineffectiveOverlayFindings(farm, trialOverlay(farm, farm.directory, builtinOverlays));
+  printWarnings(findings.filter(({ message }) => message.startsWith(`${path}:`)));
 }
 
 export function openFarm(directory: string): LiveFarm {

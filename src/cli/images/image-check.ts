@@ -32,9 +32,9 @@ export function imageVerify(): Command {
       const outcomes = versions.map((version) => ({
         image: version.image,
         version: version.version,
-        faults: verifyStoredVersion(version, progress?.show).map(({ path, says }) => ({
+        faults: verifyStoredVersion(version, progress?.show).map(({ path, message }) => ({
           path: decodedPath(path),
-          says,
+          says: message,
         })),
       }));
       progress?.close();
@@ -59,14 +59,14 @@ function verifyStoredVersion(
   show?: OnProgress,
 ): readonly FileMismatch[] {
   if (manifest === undefined)
-    return [{ path: 'manifest.json', says: 'is missing or invalid: nothing else can be compared' }];
+    return [{ path: 'manifest.json', message: 'is missing or invalid: nothing else can be compared' }];
   const total = Object.values(manifest.contents).reduce((sum, { size }) => sum + size, manifest.root.bytes);
   return verifyVersion(directory, version, manifest, (bytes) =>
     show?.(`${image}/${version}`, undefined, Math.min(1, bytes / Math.max(1, total))),
   );
 }
 
-function formatMismatches(name: string, faults: readonly FileMismatch[]): string {
+function formatMismatches(name: string, faults: readonly { path: string; says: string }[]): string {
   if (faults.length === 0) return `${name}: every file is as it was built\n`;
   const lines = faults.map(({ path, says }) => `  ${printable(path)} ${printable(says)}\n`);
   return `${name}: ${faults.length === 1 ? 'one file differs' : `${faults.length} files differ`}\n${lines.join('')}`;

@@ -88,8 +88,8 @@ async function enter(farm: string, reference: string, argv: readonly string[], o
       close,
     );
     progress.close();
-    for (const { says, remedy } of findNfsLimitations(image, sealed.losingCapabilities))
-      printNote(`note: ${says}\n${remedy}`);
+    for (const { message, hint } of findNfsLimitations(image, sealed.losingCapabilities))
+      printNote(`note: ${message}\n${hint}`);
     printNote(
       sealed.version === version
         ? `image ${image}: nothing was changed`

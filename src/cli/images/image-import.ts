@@ -17,6 +17,7 @@ import { imageKeyFile } from '../../server/node-files.ts';
 import { currentVersion, followIds } from '../id-warnings.ts';
 import { openInterrupts } from '../interrupts.ts';
 import { farmDirectory } from '../options.ts';
+import { printWarnings } from '../print-warnings.ts';
 import { openProgress } from '../progress.ts';
 import { table } from '../text.ts';
 
@@ -90,11 +91,11 @@ async function importWithProgress(farm: string, name: string, source: string, op
       signal: interrupts.signal,
     });
     const stored = findVersion(farm, `${name}/${image.version}`);
-    for (const { says, remedy } of [...image.unkept, ...findIneffectiveFiles(join(stored.directory, 'root'))]) {
-      progress.done(`note: ${says}`);
-      progress.done(remedy);
+    for (const { message, hint } of [...image.unkept, ...findIneffectiveFiles(join(stored.directory, 'root'))]) {
+      progress.done(`note: ${message}`);
+      progress.done(hint);
     }
-    for (const { says, remedy } of imageSecretFindings(stored)) console.error(`warning: ${says}\n  ${remedy}`);
+    printWarnings(imageSecretFindings(stored));
     followIds(farm, name, before);
     progress.done(reportText(image.report));
     progress.done(`image ${name} ${image.version}, kernel ${image.manifest.kernel.release}`);
@@ -121,11 +122,11 @@ function currentImages(farm: string): readonly KernelDonor[] {
     .flatMap(({ directory, manifest }) => (manifest === undefined ? [] : { directory, manifest }));
 }
 
-/** A remedy has a line of its own, below its cause. */
+/** A hint has a line of its own, below its cause. */
 function reportText(rows: readonly ReportRow[]): string {
-  const lines = rows.flatMap(({ subject, works, detail, remedy }) => [
+  const lines = rows.flatMap(({ subject, works, detail, hint }) => [
     [subject, works, detail],
-    ...(remedy === undefined ? [] : [['', '', `remedy: ${remedy}`]]),
+    ...(hint === undefined ? [] : [['', '', `hint: ${hint}`]]),
   ]);
   return table([['ON ITS NODES', 'WORKS', ''], ...lines]).trimEnd();
 }

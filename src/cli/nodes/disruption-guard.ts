@@ -9,8 +9,8 @@ import { type Disruption, disruptionFinder } from '../../farm/machines/disruptio
 import type { FarmStatus } from '../../farm/machines/status.ts';
 import type { NodeStatus } from '../../farm/machines/status-response.ts';
 import { fetchStatus } from '../farm-status.ts';
+import { printWarnings } from '../print-warnings.ts';
 import { isRunning } from '../running-nodes.ts';
-import { printWarning } from './edit-warnings.ts';
 
 export const forceOption = ['--force', 'proceed even if a running node loses its root or a shared path'] as const;
 
@@ -46,9 +46,13 @@ export async function refuseIfRunning(directory: string, affected: readonly Affe
       sentences(harmed, 'is running').join('\n'),
       'nothing was changed; switch it off first, or use --force and restart it',
     );
-  for (const says of sentences(running, 'is running')) printWarning({ says, remedy: 'restart it, or switch it off' });
-  for (const says of sentences(doubtful, 'may be running'))
-    printWarning({ says, remedy: 'if it is on, restart it or switch it off' });
+  printWarnings([
+    ...sentences(running, 'is running').map((message) => ({ message, hint: 'restart it, or switch it off' })),
+    ...sentences(doubtful, 'may be running').map((message) => ({
+      message,
+      hint: 'if it is on, restart it or switch it off',
+    })),
+  ]);
 }
 
 /** A user who may edit farm.yaml may still be unable to ask the server. */

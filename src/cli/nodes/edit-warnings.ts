@@ -9,6 +9,7 @@ import { unresolvedMounts } from '../../farm/published/unresolved-mounts.ts';
 import { printConfigDiff } from '../dry-run.ts';
 import { warnOfOverlayErrors } from '../overlay-warnings.ts';
 import { builtinOverlays } from '../package.ts';
+import { printWarnings } from '../print-warnings.ts';
 
 /** Only overlay errors change the exit status. */
 export function warnOfEdit(directory: string, edited: EditedFarm): void {
@@ -23,20 +24,16 @@ export function printDryRun(edited: EditedFarm): void {
   warnOfDiskNames(edited);
 }
 
-export function printWarning({ says, remedy }: ConfigWarning): void {
-  process.stderr.write(`warning: ${says}\n  ${remedy}\n`);
-}
-
 /** Problems that are older than the edit are left to `farm doctor`. */
 function warnOfAddresses({ farm, previous }: EditedFarm): void {
   const warnings = [...addressWarnings(farm, previous), ...nameWarnings(farm)];
   if (warnings.length === 0) return;
-  const known = new Set([...addressWarnings(previous), ...nameWarnings(previous)].map(({ says }) => says));
-  for (const warning of warnings) if (!known.has(warning.says)) printWarning(warning);
+  const known = new Set([...addressWarnings(previous), ...nameWarnings(previous)].map(({ message }) => message));
+  printWarnings(warnings.filter(({ message }) => !known.has(message)));
 }
 
 function warnOfDiskNames({ farm, previous }: EditedFarm): void {
-  for (const warning of diskNameWarnings(farm, previous)) printWarning(warning);
+  printWarnings(diskNameWarnings(farm, previous));
 }
 
 function nameWarnings(farm: Farm): readonly ConfigWarning[] {

@@ -31,7 +31,7 @@ import {
   oldImageFinding,
   programFinding,
 } from '../../farm/explain/doctor-programs.ts';
-import type { Finding } from '../../farm/explain/finding.ts';
+import { type Finding, findingJson } from '../../farm/explain/finding.ts';
 import { lackingDeviceFindings } from '../../farm/explain/hardware/lacking-devices.ts';
 import { moduleOptionFindings } from '../../farm/explain/hardware/module-options.ts';
 import { pendingIdChangeFindings } from '../../farm/explain/id-changes.ts';
@@ -62,7 +62,7 @@ const marks = { ok: 'ok', warn: 'warn', bad: 'BAD' } as const;
 const skippedFinding: Finding = {
   check: 'other checks',
   state: 'warn',
-  says: 'they were skipped, because they could hang on a stalled disk',
+  message: 'they were skipped, because they could hang on a stalled disk',
 };
 
 export function doctorCommand(features: readonly Feature[]): Command {
@@ -76,7 +76,7 @@ export function doctorCommand(features: readonly Feature[]): Command {
       const farm = loadFarm(directory);
       const ofDisks = await checkDiskActivity(directory);
       if (ofDisks.some(({ state }) => state === 'bad')) {
-        report(options, [...ofDisks, skippedFinding], findingsText);
+        reportFindings(options, [...ofDisks, skippedFinding]);
         process.exitCode = 1;
         return;
       }
@@ -114,7 +114,7 @@ export function doctorCommand(features: readonly Feature[]): Command {
       ];
       for (const check of await loadParts(features.map(({ doctor }) => doctor)))
         findings.push(...(await check({ farm, status, facts })));
-      report(options, findings, findingsText);
+      reportFindings(options, findings);
       if (findings.some(({ state }) => state === 'bad')) process.exitCode = 1;
     });
 }
@@ -151,16 +151,20 @@ function storageFindings(farm: Farm, hasAccounts: boolean): readonly Finding[] {
     const isNeeded =
       isWithin(disk.path, truePath(stateDirectory(farm.directory))) ||
       parts.some((part) => diskHolding([disk], join(farm.directory, part)));
-    return { check: 'disks', state: isNeeded ? 'bad' : 'warn', says: disk.error.message, remedy: disk.error.hint };
+    return { check: 'disks', state: isNeeded ? 'bad' : 'warn', message: disk.error.message, hint: disk.error.hint };
   });
   if (!hasAccounts || findings.some(({ state }) => state === 'bad')) return findings;
   return [...findings, ...homeFindings(withAccounts(farm)), ...historyFindings(farm)];
 }
 
+function reportFindings(options: JsonOption, findings: readonly Finding[]): void {
+  report(options, findings.map(findingJson), () => findingsText(findings));
+}
+
 function findingsText(findings: readonly Finding[]): string {
-  const rows = table(findings.map(({ check, state, says }) => [marks[state], check, says]));
-  const hints = findings.flatMap(({ check, remedy }) =>
-    remedy === undefined ? [] : [`  ${check}: ${remedy.replaceAll('\n', '\n    ')}\n`],
+  const rows = table(findings.map(({ check, state, message }) => [marks[state], check, message]));
+  const hints = findings.flatMap(({ check, hint }) =>
+    hint === undefined ? [] : [`  ${check}: ${hint.replaceAll('\n', '\n    ')}\n`],
   );
   return hints.length === 0 ? rows : `${rows}\nto do:\n${hints.join('')}`;
 }

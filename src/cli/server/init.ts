@@ -127,7 +127,7 @@ async function chooseInterface(interactive: boolean): Promise<string | undefined
 
 /** `remaining` lists the commands that complete the host setup. */
 function printNextSteps(image: string, remaining: readonly string[]): void {
-  const { remedy: install } = programFinding();
+  const { hint: install } = programFinding();
   const first = [...(install === undefined ? [] : [install]), ...remaining];
   console.log(
     `next: ${makeImageCommand(image === defaultImage ? undefined : image)}, farm add-node <mac>; both in the farm's directory`,

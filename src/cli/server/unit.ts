@@ -68,8 +68,8 @@ export async function deliverUnits(
     needless
       .filter((name) => isUnitOf(farm.directory, join(out, name)))
       .map((name) => ({
-        says: `this farm no longer needs ${join(out, name)}`,
-        remedy: `remove it; where it is installed, first run: systemctl disable --now ${name}`,
+        message: `this farm no longer needs ${join(out, name)}`,
+        hint: `remove it; where it is installed, first run: systemctl disable --now ${name}`,
       })),
   );
 }

@@ -1,6 +1,6 @@
 // A warning about a valid farm.yaml, for commands, the log and `farm doctor`.
 
 export interface ConfigWarning {
-  readonly says: string;
-  readonly remedy: string;
+  readonly message: string;
+  readonly hint: string;
 }

@@ -39,11 +39,11 @@ const ignoredArguments: readonly (readonly [RegExp, string])[] = [
 
 function ignoredArgumentWarnings({ nodes }: Pick<Farm, 'nodes'>): readonly ConfigWarning[] {
   const withArguments = nodes.filter(({ profile }) => profile.kernelArgs.length > 0);
-  return ignoredArguments.flatMap(([pattern, remedy]) => {
+  return ignoredArguments.flatMap(([pattern, hint]) => {
     const ignoredOf = ({ profile }: Node) => profile.kernelArgs.find((arg) => pattern.test(arg));
     const node = withArguments.find(ignoredOf);
     if (node === undefined) return [];
-    return [{ says: `kernel_args of node ${node.name}: farm's initramfs ignores ${ignoredOf(node)}`, remedy }];
+    return [{ message: `kernel_args of node ${node.name}: farm's initramfs ignores ${ignoredOf(node)}`, hint }];
   });
 }
 
@@ -54,8 +54,8 @@ function ipxeWarnings({ nodes }: Pick<Farm, 'nodes'>): readonly ConfigWarning[] 
   const args = node.profile.kernelArgs.filter(isIpxeSyntax).map((word) => `"${word}"`);
   return [
     {
-      says: `kernel_args of node ${node.name}: iPXE cannot pass ${args.join(', ')} to the kernel, and boots with the other words`,
-      remedy: 'remove such words from kernel_args; a comment belongs after the list',
+      message: `kernel_args of node ${node.name}: iPXE cannot pass ${args.join(', ')} to the kernel, and boots with the other words`,
+      hint: 'remove such words from kernel_args; a comment belongs after the list',
     },
   ];
 }
@@ -71,7 +71,7 @@ function commandLineWarnings({ nodes, httpPort }: Pick<Farm, 'nodes' | 'httpPort
       kernelCommandLine(planOf(node, httpPort));
     } catch (error) {
       if (!(error instanceof FarmError)) throw error;
-      return [{ says: `node ${node.name} cannot boot: ${error.message}`, remedy: error.hint ?? '' }];
+      return [{ message: `node ${node.name} cannot boot: ${error.message}`, hint: error.hint ?? '' }];
     }
   }
   return [];
@@ -94,8 +94,8 @@ function nameWarnings({ nodes }: Pick<Farm, 'nodes'>): readonly ConfigWarning[] 
   const alone = node.name === everyNode ? everyNode.toUpperCase() : node.name;
   return [
     {
-      says: `a node is called ${node.name}, and commands take ${everyNode} for every node`,
-      remedy: `give it another name: farm node rename ${alone} NAME (${alone} in this spelling selects only that node)`,
+      message: `a node is called ${node.name}, and commands take ${everyNode} for every node`,
+      hint: `give it another name: farm node rename ${alone} NAME (${alone} in this spelling selects only that node)`,
     },
   ];
 }

@@ -33,7 +33,7 @@ export function conflictFindings(summary: ConflictSummary): readonly NodeFinding
       : [finding(summary.nodes, `some of ${summary.nodes} have other conflicts, ${others} in all`)]),
     ...summary.unchecked.map(({ nodes, error }) => ({
       ...finding(nodes, `${nodes} could not be checked: ${printable(error)}`),
-      remedy: `for details, run: farm private conflicts ${nodes}`,
+      hint: `for details, run: farm private conflicts ${nodes}`,
     })),
   ];
 }
@@ -42,9 +42,9 @@ function nameOf({ path, node }: ShownConflict): string {
   return node === 'packages' ? `the packages (${printable(path)})` : printable(path);
 }
 
-function finding(nodes: string, says: string): NodeFinding {
-  const remedy = conflictCommands(nodes)
+function finding(nodes: string, message: string): NodeFinding {
+  const hint = conflictCommands(nodes)
     .map(([purpose, command]) => `to ${purpose}: ${command}`)
     .join('\n');
-  return { check: 'conflicts', state: 'warn', says, remedy, nodes: unfoldNames(nodes) };
+  return { check: 'conflicts', state: 'warn', message, hint, nodes: unfoldNames(nodes) };
 }

@@ -13,11 +13,11 @@ export function containerFindings(farm: Farm, { files }: FarmOverlay): readonly 
   const own = files.filter(({ path }) => path.split('$$')[0] === storageConf);
   const images = new Set(farm.nodes.map(({ profile }) => profile.image));
   const warnings = new Map([...images].flatMap((image) => [...obstacles(farm, image, own)]));
-  return [...warnings].map(([why, remedy]) => ({
+  return [...warnings].map(([why, hint]) => ({
     check: 'containers',
     state: 'warn',
-    says: `only root can run Podman: ${why}`,
-    remedy: `${remedy} (docs/jobs/containers.md)`,
+    message: `only root can run Podman: ${why}`,
+    hint: `${hint} (docs/jobs/containers.md)`,
   }));
 }
 
@@ -25,7 +25,7 @@ function* obstacles(
   { directory }: Farm,
   image: string,
   own: FarmOverlay['files'],
-): Iterable<[why: string, remedy: string]> {
+): Iterable<[why: string, hint: string]> {
   const inImage = (path: string): string => join(currentRoot(directory, image), path);
   const find = (path: string) => lstatSync(inImage(path), { throwIfNoEntry: false });
   if (find('usr/bin/podman') === undefined) return;

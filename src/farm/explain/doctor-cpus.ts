@@ -10,7 +10,7 @@ export function cpuFindings(kinds: readonly CpuKind[]): readonly Finding[] {
     const others = kinds.filter((kind) => kind !== home);
     const text =
       others.length === 0 ? 'they have the same instructions, and can exchange programs' : reach(home, others);
-    return { check: 'CPUs', state: 'ok', says: `${foldNames(home.nodes)}: ${text}` };
+    return { check: 'CPUs', state: 'ok', message: `${foldNames(home.nodes)}: ${text}` };
   });
 }
 

@@ -40,24 +40,24 @@ export function deviceFindings(farm: Farm, overlay: FarmOverlay): readonly Findi
     ...replacedTemplates(farm, profiles, overlay),
     ...unresolvedMounts(farm, () => overlay.files).map((warning) => ({ check: 'mounts', ...warning })),
   ];
-  return [...new Map(warnings.map((each) => [each.says, { ...each, state: 'warn' as const }])).values()];
+  return [...new Map(warnings.map((each) => [each.message, { ...each, state: 'warn' as const }])).values()];
 }
 
 function* missingPrograms(images: Images, profile: Profile): Iterable<Warning> {
   const needed = [...neededPrograms(profile)];
   const root = needed.length === 0 ? undefined : images.root(images.current(profile.image));
   if (root === undefined) return;
-  const remedy = (name: string): string => `build or import the image again with ${name}`;
+  const hint = (name: string): string => `build or import the image again with ${name}`;
   if (profile.interfaces.length > 0 && networkServiceOf(root) === undefined)
     yield {
       check: 'interfaces',
-      says: `image ${profile.image} has neither systemd-networkd nor NetworkManager, which \`interfaces\` needs`,
-      remedy: `${remedy('one of them')}, or write templates for its own network service (docs/nodes/networks.md)`,
+      message: `image ${profile.image} has neither systemd-networkd nor NetworkManager, which \`interfaces\` needs`,
+      hint: `${hint('one of them')}, or write templates for its own network service (docs/nodes/networks.md)`,
     };
   for (const [key, path, name] of needed) {
     if (hasProgram(root, basename(path))) continue;
-    const says = `image ${profile.image} has no /usr/${path}, which \`${key}\` needs`;
-    yield { check: key, says, remedy: remedy(packageNames(packageManagerOf(root) ?? 'apt-get', [name])) };
+    const message = `image ${profile.image} has no /usr/${path}, which \`${key}\` needs`;
+    yield { check: key, message, hint: hint(packageNames(packageManagerOf(root) ?? 'apt-get', [name])) };
   }
 }
 
@@ -80,11 +80,15 @@ function* bondWarnings(profile: Profile, withoutBond: readonly string[]): Iterab
   if (withoutBond.includes(image))
     yield {
       check,
-      says: `the initramfs of image ${image} cannot make a bond`,
-      remedy: 'build or import the image again',
+      message: `the initramfs of image ${image} cannot make a bond`,
+      hint: 'build or import the image again',
     };
   if (loader === 'nbi')
-    yield { check, says: 'the loader nbi cannot tell the initramfs to make a bond', remedy: 'choose another `loader`' };
+    yield {
+      check,
+      message: 'the loader nbi cannot tell the initramfs to make a bond',
+      hint: 'choose another `loader`',
+    };
 }
 
 function* quotaWarnings({ users, userQuota }: Farm, { mounts }: Profile): Iterable<Warning> {
@@ -92,8 +96,8 @@ function* quotaWarnings({ users, userQuota }: Farm, { mounts }: Profile): Iterab
     if (users.some(({ home, quota = userQuota }) => Number.isFinite(quota) && isWithin(home, name)))
       yield {
         check: 'mounts',
-        says: `the quotas of farm.yaml do not apply to the homes in ${name}, which another server has`,
-        remedy: 'set quotas on that server (docs/nodes/storage.md)',
+        message: `the quotas of farm.yaml do not apply to the homes in ${name}, which another server has`,
+        hint: 'set quotas on that server (docs/nodes/storage.md)',
       };
 }
 
@@ -106,8 +110,8 @@ function* replacedTemplates(farm: Farm, profiles: readonly Profile[], { good }: 
     if (own.body.kind !== 'template' || !own.body.bytes.includes(`${key}}}`))
       yield {
         check: key,
-        says: `${own.origin} replaces the built-in file, and lacks its lines for \`${key}\``,
-        remedy: `take them from: farm overlay diff '${own.path}'`,
+        message: `${own.origin} replaces the built-in file, and lacks its lines for \`${key}\``,
+        hint: `take them from: farm overlay diff '${own.path}'`,
       };
   }
 }

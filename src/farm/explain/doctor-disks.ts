@@ -28,8 +28,8 @@ function stalledFinding({ device, directories, stalledSeconds }: ServedDisk, far
   return {
     check: `disk ${device}`,
     state: 'bad',
-    says: `the disk with ${directories.join(', ')} has kept nodes waiting for ${Math.floor(stalledSeconds)} s; it may be frozen or failing`,
-    remedy: `look for disk errors with dmesg; if a snapshot has left the disk frozen, run: fsfreeze --unfreeze ${path}`,
+    message: `the disk with ${directories.join(', ')} has kept nodes waiting for ${Math.floor(stalledSeconds)} s; it may be frozen or failing`,
+    hint: `look for disk errors with dmesg; if a snapshot has left the disk frozen, run: fsfreeze --unfreeze ${path}`,
   };
 }
 
@@ -48,8 +48,8 @@ function saturatedFinding({ device, directories, saturation, nodes }: ServedDisk
   return {
     check: `disk ${device}`,
     state: 'warn',
-    says: `files are slow, because the disk with ${served} is busy ${percent(saturation)} of the time; it is used most by ${shares || 'many nodes alike'}`,
-    remedy: `${onNode} on this server for a backup or a RAID check; if this load is normal, move ${served} to a faster disk`,
+    message: `files are slow, because the disk with ${served} is busy ${percent(saturation)} of the time; it is used most by ${shares || 'many nodes alike'}`,
+    hint: `${onNode} on this server for a backup or a RAID check; if this load is normal, move ${served} to a faster disk`,
   };
 }
 
@@ -57,8 +57,8 @@ function unresponsiveFinding(seconds: number): Finding {
   return {
     check: 'NFS',
     state: 'bad',
-    says: `an NFS process has not answered for ${Math.floor(seconds)} s, so its nodes cannot reach their files`,
-    remedy: 'look for disk errors with dmesg, and thaw any frozen file system; if the disks work, restart farm serve',
+    message: `an NFS process has not answered for ${Math.floor(seconds)} s, so its nodes cannot reach their files`,
+    hint: 'look for disk errors with dmesg, and thaw any frozen file system; if the disks work, restart farm serve',
   };
 }
 

@@ -60,7 +60,7 @@ function accountsFact(farm: Farm): ServerAccountsFact | undefined {
     return { kind: 'found', users: found.users.map(({ name }) => name), warnings: found.warnings };
   } catch (error) {
     if (!(error instanceof FarmError)) throw error;
-    return { kind: 'failed', why: error.message, remedy: error.hint };
+    return { kind: 'failed', why: error.message, hint: error.hint };
   }
 }
 

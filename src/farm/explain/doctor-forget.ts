@@ -5,9 +5,11 @@ import { foldNames } from '../config/host-range.ts';
 import type { Finding } from './finding.ts';
 
 export function forgetFindings({ nodes, users }: Farm): readonly Finding[] {
-  const finding = (isAffected: (node: Node) => boolean, says: string, remedy: string): readonly Finding[] => {
+  const finding = (isAffected: (node: Node) => boolean, message: string, hint: string): readonly Finding[] => {
     const names = nodes.filter(isAffected).map(({ name }) => name);
-    return names.length === 0 ? [] : [{ check: 'forget', state: 'warn', says: `${foldNames(names)}: ${says}`, remedy }];
+    return names.length === 0
+      ? []
+      : [{ check: 'forget', state: 'warn', message: `${foldNames(names)}: ${message}`, hint }];
   };
   const homeParents = [...new Set(users.map(({ home }) => home.slice(0, home.lastIndexOf('/'))))];
   return [

@@ -12,16 +12,21 @@ export async function managedFileFindings({
   directory,
   nodes,
 }: Pick<Farm, 'directory' | 'nodes'>): Promise<readonly Finding[]> {
-  const bySays = new Map<string, { readonly remedy: string; readonly names: string[] }>();
+  const byMessage = new Map<string, { readonly hint: string; readonly names: string[] }>();
   for (const { name } of nodes) {
-    for (const { says, remedy } of readNotices(directory, name)) {
-      const known = bySays.get(says) ?? { remedy, names: [] };
+    for (const { message, hint } of readNotices(directory, name)) {
+      const known = byMessage.get(message) ?? { hint, names: [] };
       known.names.push(name);
-      bySays.set(says, known);
+      byMessage.set(message, known);
     }
   }
-  const ofNodes = [...bySays].map(
-    ([says, { remedy, names }]): Finding => ({ check, state: 'warn', says: `${foldNames(names)}: ${says}`, remedy }),
+  const ofNodes = [...byMessage].map(
+    ([message, { hint, names }]): Finding => ({
+      check,
+      state: 'warn',
+      message: `${foldNames(names)}: ${message}`,
+      hint,
+    }),
   );
   return [...(await recordFindings(directory)), ...ofNodes];
 }
@@ -31,7 +36,7 @@ async function recordFindings(directory: string): Promise<readonly Finding[]> {
     await readGivenLines(directory);
     return [];
   } catch (error) {
-    if (error instanceof FarmError) return [{ check, state: 'warn', says: error.message, remedy: error.hint }];
+    if (error instanceof FarmError) return [{ check, state: 'warn', message: error.message, hint: error.hint }];
     if (systemCode(error) === 'EACCES') return []; // only the server's user can read it
     throw error;
   }

@@ -10,7 +10,7 @@ export interface NodeFinding extends Finding {
   readonly nodes: readonly string[];
 }
 
-type NodeProblem = Pick<Finding, 'says' | 'remedy'>;
+type NodeProblem = Pick<Finding, 'message' | 'hint'>;
 
 /** A boot is stuck after this long without progress since loading the kernel. */
 const stuckMinutes = 10;
@@ -21,15 +21,15 @@ export function nodeFindings(nodes: readonly NodeStatus[], now: number): readonl
   for (const node of nodes) {
     const problem = problemOf(node, now);
     if (problem === undefined) continue;
-    const group = alike.get(problem.says) ?? { ...problem, nodes: [] };
+    const group = alike.get(problem.message) ?? { ...problem, nodes: [] };
     group.nodes.push(node.name);
-    alike.set(problem.says, group);
+    alike.set(problem.message, group);
   }
   return [...alike.values()].map((group) => ({
     ...group,
     check: 'nodes',
     state: 'warn',
-    says: `${foldNames(group.nodes)}: ${group.says}`,
+    message: `${foldNames(group.nodes)}: ${group.message}`,
   }));
 }
 
@@ -37,47 +37,47 @@ export function nodeFindings(nodes: readonly NodeStatus[], now: number): readonl
 export function disruptionFindings({ problems = [] }: FarmStatus): readonly Finding[] {
   return problems
     .filter(({ check }) => check === disruptionCheck)
-    .map(({ check, reason, hint }) => ({ check, state: 'warn', says: reason, remedy: hint }));
+    .map(({ check, reason, hint }) => ({ check, state: 'warn', message: reason, hint }));
 }
 
 function problemOf(
   { stage, detail = '', since = 0, waiting, agent, problem }: NodeStatus,
   now: number,
 ): NodeProblem | undefined {
-  if (problem !== undefined) return { says: problem.reason, remedy: problem.hint };
+  if (problem !== undefined) return { message: problem.reason, hint: problem.hint };
   if (stage === 'silent')
     return {
-      says: 'the node has stopped reporting, although it was not shut down',
-      remedy: 'look at the network cable and the power; a frozen PC needs its reset button',
+      message: 'the node has stopped reporting, although it was not shut down',
+      hint: 'look at the network cable and the power; a frozen PC needs its reset button',
     };
   if (stage === 'failed')
-    return { says: `the boot has failed: ${detail}`, remedy: "look at the PC's screen, which shows the details" };
+    return { message: `the boot has failed: ${detail}`, hint: "look at the PC's screen, which shows the details" };
   if ((stage === 'kernel' || stage === 'root') && waiting !== true && now - since > stuckMinutes * 60_000) {
     const likely =
       stage === 'kernel'
         ? 'the image may lack the driver or the firmware for its network card'
         : 'a firewall may be blocking the NFS port';
     return {
-      says: `the boot has been stuck at stage ${stage} for more than ${stuckMinutes} minutes`,
-      remedy: `look at the screen of the PC: ${likely}`,
+      message: `the boot has been stuck at stage ${stage} for more than ${stuckMinutes} minutes`,
+      hint: `look at the screen of the PC: ${likely}`,
     };
   }
   if (stage !== 'up' || agent === undefined) return undefined;
   const [unit, ...more] = agent.failedUnits ?? [];
   if (unit !== undefined)
     return {
-      says: `these services have failed: ${[unit, ...more].join(', ')}`,
-      remedy: `to see why, run on the node: systemctl status ${unit}`,
+      message: `these services have failed: ${[unit, ...more].join(', ')}`,
+      hint: `to see why, run on the node: systemctl status ${unit}`,
     };
   const slow = slowLinkWarning(agent);
   if (slow !== undefined)
     return {
-      says: slow,
-      remedy: 'if the network card and the switch support gigabit, try another cable or another port',
+      message: slow,
+      hint: 'if the network card and the switch support gigabit, try another cable or another port',
     };
   if (!agent.lacksCriu) return undefined;
   return {
-    says: 'criu does not run there, so processes migrate, but self-contained jobs and checkpoints are refused',
-    remedy: 'if you need those, build the image with criu: packages: [criu]',
+    message: 'criu does not run there, so processes migrate, but self-contained jobs and checkpoints are refused',
+    hint: 'if you need those, build the image with criu: packages: [criu]',
   };
 }

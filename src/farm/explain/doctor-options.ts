@@ -21,13 +21,13 @@ export function optionFindings({ options, networks, profiles, nodes }: Farm): re
       seen.add(option);
       if (why === undefined) return [];
       const key = `${prefix}options.${option.name}`;
-      const says = `${key}, ${optionName(option.code)}, is not sent to UEFI firmware, which would drop the whole reply: ${why}`;
+      const message = `${key}, ${optionName(option.code)}, is not sent to UEFI firmware, which would drop the whole reply: ${why}`;
       return [
         {
           check: 'DHCP options',
           state: 'warn',
-          says,
-          remedy: `correct ${key}, or leave it as it is if no PC needs it to boot`,
+          message,
+          hint: `correct ${key}, or leave it as it is if no PC needs it to boot`,
         },
       ];
     }),

@@ -22,30 +22,30 @@ interface Context {
 interface Rule {
   readonly path: RegExp;
   readonly applies: (context: Context) => boolean;
-  readonly says: string;
-  readonly remedy: string;
+  readonly message: string;
+  readonly hint: string;
 }
 
 const readBy = (path: RegExp, program: string, name: string): Rule => ({
   path,
   applies: ({ inImage }) => inImage('etc') && !inImage(program),
-  says: `no image has ${name}, which would read it`,
-  remedy: 'describe the network with `interfaces` in farm.yaml (docs/nodes/networks.md)',
+  message: `no image has ${name}, which would read it`,
+  hint: 'describe the network with `interfaces` in farm.yaml (docs/nodes/networks.md)',
 });
 
 const appliedBy = (path: RegExp, command: string): Rule => ({
   path,
   applies: ({ inImage }) => inImage('etc/.updated'),
-  says: `nodes do not run ${command} at boot, which would apply it`,
-  remedy: `put the file into the image, and run: farm image exec IMAGE -- ${command}`,
+  message: `nodes do not run ${command} at boot, which would apply it`,
+  hint: `put the file into the image, and run: farm image exec IMAGE -- ${command}`,
 });
 
 const overriddenBy = (file: string, keys: readonly string[]): Rule => ({
   path: new RegExp(`^etc/systemd/${file}(\\.d/[^f-z].*)?$`),
   applies: ({ text, inOverlay }) =>
     !inOverlay(`etc/systemd/${file}.d/farm.conf`) && new RegExp(`^(${keys.join('|')})=`, 'm').test(text),
-  says: `a built-in file is read later, and sets ${keys.join(' and ')}`,
-  remedy: `farm overlay edit /etc/systemd/${file}.d/farm.conf`,
+  message: `a built-in file is read later, and sets ${keys.join(' and ')}`,
+  hint: `farm overlay edit /etc/systemd/${file}.d/farm.conf`,
 });
 
 const rules: readonly Rule[] = [
@@ -62,27 +62,27 @@ const rules: readonly Rule[] = [
   {
     path: /^etc\/hosts$/,
     applies: ({ text, farm }) => !text.includes(serverName(farm)),
-    says: "it replaces farm's list of the server and the nodes",
-    remedy: 'delete it, and add your lines to a copy of that list: farm overlay edit /etc/hosts',
+    message: "it replaces farm's list of the server and the nodes",
+    hint: 'delete it, and add your lines to a copy of that list: farm overlay edit /etc/hosts',
   },
   {
     path: /^etc\/fstab$/,
     applies: ({ text }) => /^\s*(\/dev\/|(PART)?(UUID|LABEL)=)(?!.*\b(nofail|noauto)\b)/m.test(text),
-    says: 'it mounts a local disk, and a node without that disk would not finish its boot',
-    remedy: 'add the option nofail, or use `disks` in farm.yaml',
+    message: 'it mounts a local disk, and a node without that disk would not finish its boot',
+    hint: 'add the option nofail, or use `disks` in farm.yaml',
   },
   {
     path: /^etc\/(default\/grub|kernel\/cmdline|initramfs-tools\/|dracut\.conf)/,
     applies: () => true,
-    says: "nodes boot with farm's loader and initramfs, which do not read it",
-    remedy: "use `kernel_args` in farm.yaml, or `modules` in the image's recipe",
+    message: "nodes boot with farm's loader and initramfs, which do not read it",
+    hint: "use `kernel_args` in farm.yaml, or `modules` in the image's recipe",
   },
   {
     path: /^etc\/systemd\/network\/.*\.network$/,
     applies: ({ text, farm }) =>
       /^Name=.*\beth0(\s|$)/m.test(text) || farm.nodes.some(({ mac }) => mac && text.toLowerCase().includes(mac)),
-    says: 'it seems to match the boot NIC, to which no such file applies, since the root depends on it',
-    remedy: 'use `interfaces.boot` in farm.yaml, or a drop-in in /etc/systemd/network/00-farm-boot.network.d',
+    message: 'it seems to match the boot NIC, to which no such file applies, since the root depends on it',
+    hint: 'use `interfaces.boot` in farm.yaml, or a drop-in in /etc/systemd/network/00-farm-boot.network.d',
   },
 ];
 
@@ -97,10 +97,10 @@ export function ineffectiveOverlayFindings(farm: Farm, { files, warnings }: Farm
       .filter(({ applies }) =>
         applies({ farm, inImage, inOverlay, text: body.kind === 'bytes' ? body.bytes.toString() : '' }),
       )
-      .map(({ says, remedy }) => ({ says: `${origin}: ${says}`, remedy })),
+      .map(({ message, hint }) => ({ message: `${origin}: ${message}`, hint })),
   );
   return [
-    ...warnings.map((says) => ({ says, remedy: 'correct the file: farm overlay edit FILE' })),
+    ...warnings.map((message) => ({ message, hint: 'correct the file: farm overlay edit FILE' })),
     ...ineffective,
   ].map((finding) => ({ check: 'templates', state: 'warn', ...finding }));
 }
@@ -110,7 +110,7 @@ export function ineffectiveImageFindings(farm: Farm, { files }: FarmOverlay): re
   return imagesOf(farm.nodes).flatMap((image) =>
     findIneffectiveFiles(currentRoot(farm.directory, image))
       .filter(({ path }) => !own.some((file) => isWithin(file.path, path)))
-      .map(({ says, remedy }): Finding => ({ check: `image ${image}`, state: 'warn', says, remedy })),
+      .map(({ message, hint }): Finding => ({ check: `image ${image}`, state: 'warn', message, hint })),
   );
 }
 

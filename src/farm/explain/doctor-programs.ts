@@ -16,30 +16,30 @@ const serverPrograms: Readonly<Record<string, string>> = {
 export const missingDeputyFinding: Finding = {
   check: 'farm-deputy',
   state: 'warn',
-  says: 'farm-deputy was not compiled when farm was installed, so only self-contained mosrun jobs migrate',
-  remedy: `run ${installCommand('gcc', 'libc6-dev', 'libsodium-dev')}, and install farm again`,
+  message: 'farm-deputy was not compiled when farm was installed, so only self-contained mosrun jobs migrate',
+  hint: `run ${installCommand('gcc', 'libc6-dev', 'libsodium-dev')}, and install farm again`,
 };
 
 export const missingPackFinding: Finding = {
   check: 'farm-pack',
   state: 'warn',
-  says:
+  message:
     'farm-pack was not compiled when farm was installed, so new images have no ' +
     'boot pack and nodes cannot download boot files from each other',
-  remedy: `run ${installCommand('gcc', 'libc6-dev', 'libsodium-dev', 'libzstd-dev')}, install farm again, and build the images again`,
+  hint: `run ${installCommand('gcc', 'libc6-dev', 'libsodium-dev', 'libzstd-dev')}, install farm again, and build the images again`,
 };
 
 export function programFinding(has: (program: string) => boolean = isInstalled): Finding {
   const missing = Object.entries(serverPrograms).filter(
     ([program]) => !has(program) && (program !== 'mmdebstrap' || canBuildImages()),
   );
-  if (missing.length === 0) return { check: 'programs', state: 'ok', says: 'installed' };
-  const says = `these programs are not installed: ${missing.map(([program]) => program).join(', ')}`;
+  if (missing.length === 0) return { check: 'programs', state: 'ok', message: 'installed' };
+  const message = `these programs are not installed: ${missing.map(([program]) => program).join(', ')}`;
   return {
     check: 'programs',
     state: 'warn',
-    says,
-    remedy: installCommand(...missing.map(([, from]) => from)),
+    message,
+    hint: installCommand(...missing.map(([, from]) => from)),
   };
 }
 
@@ -47,7 +47,7 @@ export function oldImageFinding(image: string): Finding {
   return {
     check: `image ${image}`,
     state: 'warn',
-    says: 'the image has no boot pack, so its nodes boot more slowly and cannot download boot files from each other',
-    remedy: `run farm image build ${image}, or import the image again`,
+    message: 'the image has no boot pack, so its nodes boot more slowly and cannot download boot files from each other',
+    hint: `run farm image build ${image}, or import the image again`,
   };
 }

@@ -40,7 +40,7 @@ export type DhcpProbe =
 
 export type ServerAccountsFact =
   | { readonly kind: 'found'; readonly users: readonly string[]; readonly warnings: readonly string[] }
-  | { readonly kind: 'failed'; readonly why: string; readonly remedy: string | undefined };
+  | { readonly kind: 'failed'; readonly why: string; readonly hint: string | undefined };
 
 export interface ServerFacts {
   readonly isRoot: boolean;
@@ -100,8 +100,8 @@ function checkPrivileges({ isRoot, serving }: ServerFacts): readonly Finding[] {
     {
       check: 'rights',
       state: 'warn',
-      says: 'only root can check the ports below 1024 and look for other DHCP servers',
-      remedy: 'sudo farm doctor',
+      message: 'only root can check the ports below 1024 and look for other DHCP servers',
+      hint: 'sudo farm doctor',
     },
   ];
 }
@@ -116,20 +116,20 @@ function checkNic({ name, link, server, subnet }: Network, { nics }: ServerFacts
       {
         check,
         state: 'bad',
-        says: `there is no network interface ${link.interface}`,
-        remedy: `correct \`interface\` in farm.yaml; this server's interfaces are ${[...nics.keys()].join(', ')}`,
+        message: `there is no network interface ${link.interface}`,
+        hint: `correct \`interface\` in farm.yaml; this server's interfaces are ${[...nics.keys()].join(', ')}`,
       },
     ];
   }
   if (!found.up)
-    return [{ check, state: 'bad', says: `${link.interface} is down`, remedy: `ip link set ${link.interface} up` }];
+    return [{ check, state: 'bad', message: `${link.interface} is down`, hint: `ip link set ${link.interface} up` }];
   if (!found.addresses.some(({ address }) => address === server)) {
     return [
       {
         check,
         state: 'bad',
-        says: `${link.interface} does not have the address ${server}`,
-        remedy: `run ip addr add ${wanted} dev ${link.interface}, and make it persistent in the network configuration`,
+        message: `${link.interface} does not have the address ${server}`,
+        hint: `run ip addr add ${wanted} dev ${link.interface}, and make it persistent in the network configuration`,
       },
     ];
   }
@@ -139,8 +139,8 @@ function checkNic({ name, link, server, subnet }: Network, { nics }: ServerFacts
       {
         check,
         state: 'warn',
-        says: `${link.interface} has the address ${cidrText(other)}, but farm.yaml says ${wanted}`,
-        remedy: "use the same prefix length in farm.yaml and in this server's network configuration",
+        message: `${link.interface} has the address ${cidrText(other)}, but farm.yaml says ${wanted}`,
+        hint: "use the same prefix length in farm.yaml and in this server's network configuration",
       },
     ];
   }
@@ -149,11 +149,11 @@ function checkNic({ name, link, server, subnet }: Network, { nics }: ServerFacts
       {
         check,
         state: 'warn',
-        says: `nothing is plugged into ${link.interface}, or the device at the other end is off`,
-        remedy: 'check the switch, and whether the cable is in another network card',
+        message: `nothing is plugged into ${link.interface}, or the device at the other end is off`,
+        hint: 'check the switch, and whether the cable is in another network card',
       },
     ];
-  return [{ check, state: 'ok', says: `${wanted} on ${link.interface}` }];
+  return [{ check, state: 'ok', message: `${wanted} on ${link.interface}` }];
 }
 
 function checkOtherDhcp({ name, dhcp, server }: Network, { otherServers }: ServerFacts): readonly Finding[] {
@@ -161,7 +161,7 @@ function checkOtherDhcp({ name, dhcp, server }: Network, { otherServers }: Serve
   if (probe === undefined) return [];
   const check = `other DHCP, ${name}`;
   if (probe.kind === 'unheard')
-    return [{ check, state: 'warn', says: `farm could not look for other DHCP servers: ${probe.why}` }];
+    return [{ check, state: 'warn', message: `farm could not look for other DHCP servers: ${probe.why}` }];
   const others = probe.servers.filter((address) => address !== server);
   const who = others.join(', ');
   if (dhcp === 'full' && others.length > 0) {
@@ -169,8 +169,8 @@ function checkOtherDhcp({ name, dhcp, server }: Network, { otherServers }: Serve
       {
         check,
         state: 'bad',
-        says: `another DHCP server (${who}) gives out addresses here too, so a PC may take the wrong one and fail to boot`,
-        remedy: `switch the other DHCP server off, or keep it and write \`dhcp: proxy\` in network ${name}`,
+        message: `another DHCP server (${who}) gives out addresses here too, so a PC may take the wrong one and fail to boot`,
+        hint: `switch the other DHCP server off, or keep it and write \`dhcp: proxy\` in network ${name}`,
       },
     ];
   }
@@ -179,8 +179,8 @@ function checkOtherDhcp({ name, dhcp, server }: Network, { otherServers }: Serve
       {
         check,
         state: 'bad',
-        says: 'no DHCP server gives out addresses here, but `dhcp: proxy` needs one',
-        remedy: `start the other DHCP server, or write \`dhcp: full\` in network ${name}`,
+        message: 'no DHCP server gives out addresses here, but `dhcp: proxy` needs one',
+        hint: `start the other DHCP server, or write \`dhcp: full\` in network ${name}`,
       },
     ];
   }
@@ -188,7 +188,7 @@ function checkOtherDhcp({ name, dhcp, server }: Network, { otherServers }: Serve
     {
       check,
       state: 'ok',
-      says: others.length === 0 ? 'none' : `${who} gives out the addresses, as \`dhcp: ${dhcp}\` expects`,
+      message: others.length === 0 ? 'none' : `${who} gives out the addresses, as \`dhcp: ${dhcp}\` expects`,
     },
   ];
 }
@@ -209,14 +209,14 @@ export function wantedPorts({ httpPort, tls, networks }: Farm): readonly WantedP
 }
 
 function ports({ ports: tried, serving }: ServerFacts): readonly Finding[] {
-  if (serving) return [{ check: 'ports', state: 'ok', says: 'farm serve is listening on its ports' }];
-  if (tried.every(({ found }) => found === 'free')) return [{ check: 'ports', state: 'ok', says: 'free' }];
+  if (serving) return [{ check: 'ports', state: 'ok', message: 'farm serve is listening on its ports' }];
+  if (tried.every(({ found }) => found === 'free')) return [{ check: 'ports', state: 'ok', message: 'free' }];
   const taken = tried.filter(({ found }) => found === 'taken');
   return taken.map(({ protocol, port, service }) => ({
     check: 'ports',
     state: 'bad',
-    says: `another program uses ${protocol.toUpperCase()} port ${port}, which ${service} needs`,
-    remedy: `stop that program; to find it, run: ss -lp${protocol === 'tcp' ? 't' : 'u'}n sport = :${port}${otherNfsServerHint(port)}`,
+    message: `another program uses ${protocol.toUpperCase()} port ${port}, which ${service} needs`,
+    hint: `stop that program; to find it, run: ss -lp${protocol === 'tcp' ? 't' : 'u'}n sport = :${port}${otherNfsServerHint(port)}`,
   }));
 }
 
@@ -224,14 +224,15 @@ function images({ profiles, nodes: all }: Farm, { builtImages, damagedImages = [
   const wanted = new Set([...profiles, ...all.map(({ profile }) => profile)].map(({ image }) => image));
   return [...wanted].map((image) => {
     const damage = damagedImages.find((each) => each.image === image);
-    if (damage !== undefined) return { check: `image ${image}`, state: 'bad', says: damage.error, remedy: damage.hint };
+    if (damage !== undefined)
+      return { check: `image ${image}`, state: 'bad', message: damage.error, hint: damage.hint };
     return builtImages.has(image)
-      ? { check: `image ${image}`, state: 'ok', says: 'built' }
+      ? { check: `image ${image}`, state: 'ok', message: 'built' }
       : {
           check: `image ${image}`,
           state: 'bad',
-          says: 'the image is not built, so its nodes have nothing to boot',
-          remedy: makeImageCommand(image),
+          message: 'the image is not built, so its nodes have nothing to boot',
+          hint: makeImageCommand(image),
         };
   });
 }
@@ -240,20 +241,20 @@ export function overlayFindings(errors: readonly OverlayProblem[]): readonly Fin
   return errors.map(({ error, hint, kept }) => ({
     check: 'overlays',
     state: 'warn',
-    says: `${error}; nodes get ${kept}`,
-    remedy: hint,
+    message: `${error}; nodes get ${kept}`,
+    hint,
   }));
 }
 
 function nodes({ nodes: all, unknown }: Farm): readonly Finding[] {
   if (all.length > 0 || unknown.kind === 'register')
-    return [{ check: 'nodes', state: 'ok', says: `${all.length} in farm.yaml` }];
+    return [{ check: 'nodes', state: 'ok', message: `${all.length} in farm.yaml` }];
   return [
     {
       check: 'nodes',
       state: 'warn',
-      says: 'the farm has no nodes yet',
-      remedy: 'add a PC with farm add-node <mac>, or find new PCs with farm add-node --discover 10',
+      message: 'the farm has no nodes yet',
+      hint: 'add a PC with farm add-node <mac>, or find new PCs with farm add-node --discover 10',
     },
   ];
 }
@@ -267,10 +268,10 @@ function checkArpTable({ nodes: all }: Farm, { maxNeighbours }: ServerFacts): re
     {
       check: 'nodes',
       state: 'warn',
-      says:
+      message:
         `${near} nodes are on this server's own networks, but the kernel's ARP table has ` +
         `room for ${maxNeighbours} machines, so some will be unreachable`,
-      remedy: `run sysctl -w net.ipv4.neigh.default.gc_thresh3=${2 * near}, and make it persistent in /etc/sysctl.d`,
+      hint: `run sysctl -w net.ipv4.neigh.default.gc_thresh3=${2 * near}, and make it persistent in /etc/sysctl.d`,
     },
   ];
 }
@@ -278,44 +279,44 @@ function checkArpTable({ nodes: all }: Farm, { maxNeighbours }: ServerFacts): re
 function serverUsers({ usersFromServer: wanted }: Farm, { serverAccounts: fact }: ServerFacts): readonly Finding[] {
   if (wanted === undefined || fact === undefined) return [];
   const check = 'users of this server';
-  if (fact.kind === 'failed') return [{ check, state: 'bad', says: fact.why, remedy: fact.remedy }];
+  if (fact.kind === 'failed') return [{ check, state: 'bad', message: fact.why, hint: fact.hint }];
   const { users, warnings } = fact;
   if (users.length === 0) {
-    const remedy =
+    const hint =
       'correct `uids` of `users_from_server`; getent passwd lists the ' +
       'accounts, but farm ignores those from LDAP and NIS';
     return [
-      ...warnings.map((says): Finding => ({ check, state: 'warn', says })),
+      ...warnings.map((message): Finding => ({ check, state: 'warn', message })),
       {
         check,
         state: 'warn',
-        says: `this server has no account with a uid from ${wanted.first} to ${wanted.last}`,
-        remedy,
+        message: `this server has no account with a uid from ${wanted.first} to ${wanted.last}`,
+        hint,
       },
     ];
   }
   const shown = users.slice(0, 8).join(', ');
   return [
-    { check, state: 'ok', says: `${users.length} on nodes: ${shown}${users.length > 8 ? ', ...' : ''}` },
+    { check, state: 'ok', message: `${users.length} on nodes: ${shown}${users.length > 8 ? ', ...' : ''}` },
     ...warnings.map(
-      (says): Finding => ({
+      (message): Finding => ({
         check,
         state: 'warn',
-        says,
-        remedy: 'correct the account on this server, or list it under `except` in `users_from_server`',
+        message,
+        hint: 'correct the account on this server, or list it under `except` in `users_from_server`',
       }),
     ),
   ];
 }
 
 function checkFreeSpace({ freeBytes }: ServerFacts): Finding {
-  const says = `${(freeBytes / 1024 ** 3).toFixed(1)} GiB are free for images and the nodes' files`;
-  if (freeBytes >= recommendedFreeBytes) return { check: 'space', state: 'ok', says };
+  const message = `${(freeBytes / 1024 ** 3).toFixed(1)} GiB are free for images and the nodes' files`;
+  if (freeBytes >= recommendedFreeBytes) return { check: 'space', state: 'ok', message };
   return {
     check: 'space',
     state: freeBytes < minFreeBytes ? 'bad' : 'warn',
-    says,
-    remedy: 'free some disk space (df -h shows the disks); an image needs about 2 GiB while it is built',
+    message,
+    hint: 'free some disk space (df -h shows the disks); an image needs about 2 GiB while it is built',
   };
 }
 
@@ -323,18 +324,18 @@ function fullSharedPath({ path, writableBytes }: FullSharedPath): Finding {
   return {
     check: 'space',
     state: 'warn',
-    says: `the disk with shared${path} is nearly full: nodes can write ${Math.floor(writableBytes / 1024 ** 2)} MiB more`,
-    remedy: 'free some space there (farm user usage shows who uses it), or lower `reserve` in farm.yaml',
+    message: `the disk with shared${path} is nearly full: nodes can write ${Math.floor(writableBytes / 1024 ** 2)} MiB more`,
+    hint: 'free some space there (farm user usage shows who uses it), or lower `reserve` in farm.yaml',
   };
 }
 
 function checkKeyMode({ keyMode }: ServerFacts): Finding {
-  if ((keyMode & 0o077) === 0) return { check: 'key', state: 'ok', says: 'only its owner can read state/key' };
+  if ((keyMode & 0o077) === 0) return { check: 'key', state: 'ok', message: 'only its owner can read state/key' };
   return {
     check: 'key',
     state: 'bad',
-    says: `others can read state/key (mode ${keyMode.toString(8)}), and anyone who has this key can forge the farm's file handles and messages`,
-    remedy: 'chmod 600 state/key',
+    message: `others can read state/key (mode ${keyMode.toString(8)}), and anyone who has this key can forge the farm's file handles and messages`,
+    hint: 'chmod 600 state/key',
   };
 }
 
@@ -343,12 +344,12 @@ function checkClock({ clockSynchronised }: ServerFacts): Finding {
     return {
       check: 'clock',
       state: 'ok',
-      says: clockSynchronised === true ? 'synchronised' : 'synchronisation status unknown',
+      message: clockSynchronised === true ? 'synchronised' : 'synchronisation status unknown',
     };
   return {
     check: 'clock',
     state: 'warn',
-    says: "this server's clock is not synchronised, so files that nodes write may get the wrong time",
-    remedy: 'timedatectl set-ntp true',
+    message: "this server's clock is not synchronised, so files that nodes write may get the wrong time",
+    hint: 'timedatectl set-ntp true',
   };
 }

@@ -4,6 +4,17 @@ export interface Finding {
   readonly check: string;
   /** `bad` if nodes will not boot, `warn` if they may not boot or something else will go wrong. */
   readonly state: 'ok' | 'warn' | 'bad';
+  readonly message: string;
+  readonly hint?: string | undefined;
+}
+
+/** A finding in `farm doctor --json` and in the API, whose released keys are `says` and `remedy`. */
+export interface FindingJson extends Pick<Finding, 'check' | 'state'> {
   readonly says: string;
   readonly remedy?: string | undefined;
+}
+
+/** Keeps further fields, such as `nodes`. */
+export function findingJson({ check, state, message, hint, ...rest }: Finding): FindingJson {
+  return { check, state, says: message, ...(hint === undefined ? {} : { remedy: hint }), ...rest };
 }

@@ -13,7 +13,7 @@ import type { Finding } from './finding.ts';
 const check = 'account ids';
 const asRoot = 'run farm doctor as root';
 
-const remedy =
+const hint =
   'files in shared paths, mounts and local disks keep the old numbers, so chown those that these accounts own. ' +
   "In a node's private tree, ids below 1000 follow the account's name at the next boot, unless the node has its own /etc/passwd or /etc/group";
 
@@ -40,12 +40,12 @@ export function idChangeFindings(
     const changes = (['user', 'group'] as const).flatMap((kind) => changesOf(kind, before[kind], after[kind]));
     if (changes.length === 0) return [];
     const whose = nodes.length === 0 ? '' : ` for ${foldNames(nodes)}`;
-    const says = `ids change${whose} from image ${from} to ${to}: ${printable(changes.join(', '))}`;
-    return [{ check, state: 'warn', says, remedy }];
+    const message = `ids change${whose} from image ${from} to ${to}: ${printable(changes.join(', '))}`;
+    return [{ check, state: 'warn', message, hint }];
   } catch (error) {
     if (systemCode(error) === undefined) throw error;
-    const says = `the accounts of ${from} and ${to} were not compared: ${errorMessage(error)}`;
-    return [{ check, state: 'warn', says, remedy: asRoot }];
+    const message = `the accounts of ${from} and ${to} were not compared: ${errorMessage(error)}`;
+    return [{ check, state: 'warn', message, hint: asRoot }];
   }
 }
 
@@ -94,7 +94,7 @@ export function pendingIdChangeFindings(
     }
   } catch (error) {
     if (!(error instanceof FarmError) && systemCode(error) === undefined) throw error;
-    return [{ check, state: 'warn', says: `they were not checked: ${errorMessage(error)}`, remedy: asRoot }];
+    return [{ check, state: 'warn', message: `they were not checked: ${errorMessage(error)}`, hint: asRoot }];
   }
   for (const { name, agent } of statuses)
     if (agent?.image !== undefined && !booted.has(name)) booted.set(name, agent.image);

@@ -25,14 +25,14 @@ export function imageSecretFindings({ image, version, directory }: StoredVersion
   try {
     const paths = findCredentials(join(directory, 'root'));
     if (paths.length === 0) return [];
-    const says = `image ${image}/${version} contains credentials that anyone on the farm's network can download: ${paths.join(' ')}`;
-    const remedy =
+    const message = `image ${image}/${version} contains credentials that anyone on the farm's network can download: ${paths.join(' ')}`;
+    const hint =
       'move these files to overlays/root with mode 0600, recreate the image without them, and delete this version';
-    return [{ ...warning, says, remedy }];
+    return [{ ...warning, message, hint }];
   } catch (error) {
     if (systemCode(error) === undefined) throw error;
-    const says = `image ${image}/${version} was not checked for credentials: ${errorMessage(error)}`;
-    return [{ ...warning, says, remedy: 'run farm doctor as root' }];
+    const message = `image ${image}/${version} was not checked for credentials: ${errorMessage(error)}`;
+    return [{ ...warning, message, hint: 'run farm doctor as root' }];
   }
 }
 

@@ -24,8 +24,8 @@ export function otherImageFindings(
       return {
         check: `image ${image}`,
         state: 'warn',
-        says: `without a recipe, this command builds ${built}, so it does not update ${image}, the image of ${who}`,
-        remedy: hasRecipe
+        message: `without a recipe, this command builds ${built}, so it does not update ${image}, the image of ${who}`,
+        hint: hasRecipe
           ? `to update it: farm image build ${image}`
           : `to update it, name the path of ${image}.yaml, or repeat farm image import ${image}`,
       };

@@ -32,7 +32,7 @@ const pamLines = ['auth', 'password'].flatMap((type) =>
 
 const maxAttempts = 3;
 const maxNamed = 10;
-const diskRemedy = "check the server's disk; farm tries again when the node boots or farm.yaml is saved";
+const diskHint = "check the server's disk; farm tries again when the node boots or farm.yaml is saved";
 
 /** Returns true if the base's changes at `path` reach a node that has changed it too. */
 export function isManaged(path: string, below: BaseObject | undefined): boolean {
@@ -63,12 +63,12 @@ export async function enforceManagedFiles(farm: Farm, store: PrivateStore, clock
   const node = store.root.client.host;
   const notices = await new Enforcement(farm, new NodeFiles(store, clock), log).run();
   if (isDeepStrictEqual(notices, storedNotices.get(store))) return;
-  for (const { says, remedy } of notices) log('warn', 'private.notice', { node, notice: says, remedy });
+  for (const { message, hint } of notices) log('warn', 'private.notice', { node, notice: message, hint });
   try {
     await storeNotices(farm.directory, node, notices);
     storedNotices.set(store, notices);
   } catch (error) {
-    log('error', 'private.unmanaged', { node, error: errorMessage(error), remedy: diskRemedy });
+    log('error', 'private.unmanaged', { node, error: errorMessage(error), hint: diskHint });
   }
 }
 
@@ -106,16 +106,16 @@ class Enforcement {
     } catch (error) {
       if (error instanceof TreeError && error.code === 'AGAIN' && attemptsLeft > 1)
         return this.attempt(path, step, attemptsLeft - 1);
-      const remedy = this.logFailure(path, error);
-      this.notices.push({ says: `/${path} could not be made to follow farm.yaml: ${errorMessage(error)}`, remedy });
+      const hint = this.logFailure(path, error);
+      this.notices.push({ message: `/${path} could not be made to follow farm.yaml: ${errorMessage(error)}`, hint });
     }
   }
 
-  /** Returns the remedy. */
+  /** Returns the hint. */
   private logFailure(path: string, error: unknown): string {
-    const remedy = (error instanceof FarmError ? error.hint : undefined) ?? diskRemedy;
-    this.log('error', 'private.unmanaged', { node: this.node, path: `/${path}`, error: errorMessage(error), remedy });
-    return remedy;
+    const hint = (error instanceof FarmError ? error.hint : undefined) ?? diskHint;
+    this.log('error', 'private.unmanaged', { node: this.node, path: `/${path}`, error: errorMessage(error), hint });
+    return hint;
   }
 
   /** `source` is the path under which the farm gives these lines. */
@@ -219,19 +219,20 @@ class Enforcement {
     const { users } = this.farm;
     const copy = users.length === 0 ? undefined : await this.files.ownText(this.files.at(path));
     const found = (copy && accountChecks.get(path)?.(copy.text, users)) ?? [];
-    const remedy = `correct it on the node and restart that, or discard it with: farm private revert NODE /${path}`;
-    for (const says of found.slice(0, maxNamed)) this.notices.push({ says: `the node's own /${path} ${says}`, remedy });
+    const hint = `correct it on the node and restart that, or discard it with: farm private revert NODE /${path}`;
+    for (const message of found.slice(0, maxNamed))
+      this.notices.push({ message: `the node's own /${path} ${message}`, hint });
   }
 }
 
 function blockedNotice(names: readonly string[]): Notice {
   return {
-    says: `the image's system accounts or groups ${names.slice(0, maxNamed).join(', ')} are missing, because the node has given their ids to others`,
-    remedy: `discard the node's own accounts with: farm private revert NODE /${systemAccountFiles.join(' /')}`,
+    message: `the image's system accounts or groups ${names.slice(0, maxNamed).join(', ')} are missing, because the node has given their ids to others`,
+    hint: `discard the node's own accounts with: farm private revert NODE /${systemAccountFiles.join(' /')}`,
   };
 }
 
 const unconfirmedNotice: Notice = {
-  says: `root's keys in /${unconfirmedPath} are disabled, because farm cannot tell whether they were revoked`,
-  remedy: `on the node, move the keys that you still want to /${rootKeysPath}, and delete that file`,
+  message: `root's keys in /${unconfirmedPath} are disabled, because farm cannot tell whether they were revoked`,
+  hint: `on the node, move the keys that you still want to /${rootKeysPath}, and delete that file`,
 };

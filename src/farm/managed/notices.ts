@@ -11,9 +11,9 @@ import { objectSchema, textUpTo } from '../../base/schema.ts';
 import { privateDirectory } from '../config/directory.ts';
 
 const all = Number.POSITIVE_INFINITY;
-const readNotice = objectSchema({ says: textUpTo(all), remedy: textUpTo(all) });
+const readNotice = objectSchema({ message: textUpTo(all), hint: textUpTo(all) });
 
-/** `says` follows the names of the nodes. */
+/** `message` follows the names of the nodes. */
 export type Notice = ReturnType<typeof readNotice>;
 
 function noticesPath(farm: string, node: string): string {
@@ -41,6 +41,6 @@ export function readNotices(farm: string, node: string): readonly Notice[] {
     return readJson(text ?? '[]', (value) => list(new Map([['notices', value]]), 'notices', all, readNotice));
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
-    return [{ says: `${path} is damaged`, remedy: 'restart the node, and the server writes it again' }];
+    return [{ message: `${path} is damaged`, hint: 'restart the node, and the server writes it again' }];
   }
 }

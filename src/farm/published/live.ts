@@ -159,8 +159,8 @@ export class LiveFarm {
     const { programFiles, log } = this.options;
     for (const warning of accountWarnings) log('warn', 'users.doubtful', { warning });
     for (const warning of reading.historyWarnings) log('warn', 'users.history', { warning });
-    for (const { says, remedy } of [...configWarnings(farm), ...unresolvedMounts(farm, () => files)])
-      log('warn', 'config.doubtful', { warning: says, hint: remedy });
+    for (const { message, hint } of [...configWarnings(farm), ...unresolvedMounts(farm, () => files)])
+      log('warn', 'config.doubtful', { warning: message, hint });
     for (const warning of warnings) log('warn', 'overlay.warning', { warning });
     for (const { line, message } of map.warnings) log('warn', 'map.doubtful', { file: map.file, line, message });
     // Log each error once: every added machine causes a reload.

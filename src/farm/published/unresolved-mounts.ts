@@ -18,8 +18,8 @@ export function unresolvedMounts(farm: Farm, overlay: () => readonly OverlayFile
   return [...mounting]
     .filter(([name]) => !known.has(name.toLowerCase()))
     .map(([name, nodes]) => ({
-      says: `${foldNames(nodes)} cannot resolve ${name}, a server in \`mounts\`: the nodes have no DNS, and /etc/hosts lacks the name`,
-      remedy: 'write its address, set `name_servers` in the network, or add the name: farm overlay edit /etc/hosts',
+      message: `${foldNames(nodes)} cannot resolve ${name}, a server in \`mounts\`: the nodes have no DNS, and /etc/hosts lacks the name`,
+      hint: 'write its address, set `name_servers` in the network, or add the name: farm overlay edit /etc/hosts',
     }));
 }
 

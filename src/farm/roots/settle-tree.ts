@@ -32,8 +32,8 @@ export async function settleAtBoot({ node, store, tree }: OpenTree, clock: Clock
     if (keptIn !== undefined) log('info', 'private.set-aside', { node: node.name, directory: keptIn });
     await dropCopies(store, clock.now());
   } catch (error) {
-    const remedy = `check the disk of state/private, and restart ${node.name}`;
-    log('error', 'private.unsettled', { node: node.name, error: errorMessage(error), remedy });
+    const hint = `check the disk of state/private, and restart ${node.name}`;
+    log('error', 'private.unsettled', { node: node.name, error: errorMessage(error), hint });
   }
 }
 

@@ -32,7 +32,7 @@ export function clashFinder(taken: TakenAccounts): (person: Person) => readonly 
 }
 
 function heldBy(holder: string | undefined, what: string): readonly UserProblem[] {
-  return holder === undefined ? [] : [{ says: `${what} belongs to ${holder}`, remedy: 'choose another' }];
+  return holder === undefined ? [] : [{ message: `${what} belongs to ${holder}`, hint: 'choose another' }];
 }
 
 /** `group` has the user's login or uid. */
@@ -40,8 +40,8 @@ function ownGroupProblems(person: Person, group: Group | undefined, taken: Taken
   if (group === undefined || mainGroup(person, taken) !== undefined) return [];
   return [
     {
-      says: `the user's own group would have the name or number of group ${group.name} (gid ${group.gid})`,
-      remedy: 'choose another login or uid',
+      message: `the user's own group would have the name or number of group ${group.name} (gid ${group.gid})`,
+      hint: 'choose another login or uid',
     },
   ];
 }
@@ -56,8 +56,8 @@ function orphanedHomeProblems(
   if (owner === undefined || owner === uid) return [];
   return [
     {
-      says: `shared${home} exists already, and has the files of uid ${owner}`,
-      remedy: `give this user uid ${owner} if the files are theirs, or move the directory away`,
+      message: `shared${home} exists already, and has the files of uid ${owner}`,
+      hint: `give this user uid ${owner} if the files are theirs, or move the directory away`,
     },
   ];
 }
@@ -72,10 +72,10 @@ function formerHolderProblems(
   const uid = Number(person.uid);
   const leaver = archivedUids.get(uid);
   if (leaver !== undefined && leaver !== login)
-    return [{ says: `uid ${uid} owns the archived home of ${leaver}`, remedy: 'choose another' }];
+    return [{ message: `uid ${uid} owns the archived home of ${leaver}`, hint: 'choose another' }];
   if (!given.has(uid) || given.get(uid) === login || left.get(login) === uid) return [];
   // The number of a present group is a matter for `ownGroupProblems`.
   if (given.get(uid) === undefined && groups.some(({ gid }) => gid === uid)) return [];
   const holder = given.get(uid) ?? 'a former user or group';
-  return [{ says: `uid ${uid} belonged to ${holder}, whose files may still have it`, remedy: 'choose another' }];
+  return [{ message: `uid ${uid} belonged to ${holder}, whose files may still have it`, hint: 'choose another' }];
 }

@@ -9,7 +9,7 @@ import { GivenIds } from '../edit/history/given-ids.ts';
 import { PasswordHistory } from '../edit/history/password-history.ts';
 import type { Finding } from '../explain/finding.ts';
 
-const warning = (says: string, remedy: string): Finding => ({ check: 'accounts', state: 'warn', says, remedy });
+const warning = (message: string, hint: string): Finding => ({ check: 'accounts', state: 'warn', message, hint });
 
 export function historyFindings(farm: Farm): readonly Finding[] {
   // Only its owner can read the history, which a farm without users need not have.
@@ -48,7 +48,7 @@ function recordFindings(farm: Farm): readonly Finding[] {
     'remove the user, and let farm user add choose a uid; if it is the same person, use the former login';
   return [
     ...erasureFindings(farm),
-    ...new GivenIds(farm.directory).reuseWarnings(farm).map((says) => warning(says, reuseHint)),
+    ...new GivenIds(farm.directory).reuseWarnings(farm).map((message) => warning(message, reuseHint)),
     ...outdated.map(({ name }) =>
       warning(
         `${configFile} has a former password of ${name}, which is not in force`,

@@ -30,8 +30,8 @@ export function homeFindings(farm: Farm): readonly Finding[] {
       {
         check,
         state: 'warn',
-        says: `the home directories could not be checked: ${errorMessage(error)}`,
-        ...(code === 'EACCES' && { remedy: 'sudo farm doctor' }),
+        message: `the home directories could not be checked: ${errorMessage(error)}`,
+        ...(code === 'EACCES' && { hint: 'sudo farm doctor' }),
       },
     ];
   }
@@ -64,18 +64,18 @@ function mountedFindings(farm: Farm): readonly Finding[] {
   const places = new Set(mounts.map(({ name, from }) => `${name} from ${from}`));
   if (places.size === 0) return [];
   const fact = `nodes mount ${listed([...places])}`;
-  if (!trustOf(farm).checksLogins) return [{ check, state: 'ok', says: `${fact}, where farm creates no homes` }];
-  const says = `${fact}, and the seal does not cover the homes there`;
-  const remedy = 'protect them on the file server, or move that path from `mounts` to `shared` and copy its files';
-  return [{ check, state: 'warn', says, remedy }];
+  if (!trustOf(farm).checksLogins) return [{ check, state: 'ok', message: `${fact}, where farm creates no homes` }];
+  const message = `${fact}, and the seal does not cover the homes there`;
+  const hint = 'protect them on the file server, or move that path from `mounts` to `shared` and copy its files';
+  return [{ check, state: 'warn', message, hint }];
 }
 
 function unsharedFindings(farm: Farm): readonly Finding[] {
   return unsharedProfiles(farm).map((profile) => ({
     check,
     state: 'warn',
-    says: `${homesPath} is not shared in profile ${profile}, so users see different files on each node`,
-    remedy: `write \`shared: [${homesPath}]\` in profile ${profile} of farm.yaml, and restart its nodes`,
+    message: `${homesPath} is not shared in profile ${profile}, so users see different files on each node`,
+    hint: `write \`shared: [${homesPath}]\` in profile ${profile} of farm.yaml, and restart its nodes`,
   }));
 }
 
@@ -93,24 +93,24 @@ function presenceFindings(farm: Farm): readonly Finding[] {
   if (missing.length > 0) {
     const images = [...new Set(missing.map(({ image }) => image))];
     const unbuilt = images.find((image) => !existsSync(currentRoot(farm.directory, image)));
-    const remedy =
+    const hint =
       unbuilt === undefined
         ? 'farm serve creates them; if it is running, farm log shows why it cannot, and saving farm.yaml makes it try again'
         : `farm serve creates them once image ${unbuilt} is built`;
-    const says = `these users have no home directory yet: ${listed(missing.map(({ user }) => user.name))}`;
-    findings.push({ check, state: 'warn', says, remedy });
+    const message = `these users have no home directory yet: ${listed(missing.map(({ user }) => user.name))}`;
+    findings.push({ check, state: 'warn', message, hint });
   }
   // Otherwise root on a node can act as any user anyway.
   const open = trustOf(farm).checksLogins
     ? homes.filter(({ stat }) => stat?.isDirectory() === true && (stat.mode & 0o005) !== 0)
     : [];
   if (open.length > 0) {
-    const says = `every user, and so root on that user's node, can look into these home directories: ${listed(open.map(({ user }) => user.home))}`;
+    const message = `every user, and so root on that user's node, can look into these home directories: ${listed(open.map(({ user }) => user.home))}`;
     findings.push({
       check,
       state: 'warn',
-      says,
-      remedy: `close each of them, for example: chmod o= shared${open[0]?.user.home}`,
+      message,
+      hint: `close each of them, for example: chmod o= shared${open[0]?.user.home}`,
     });
   }
   const [first] = foreign;
@@ -118,12 +118,12 @@ function presenceFindings(farm: Farm): readonly Finding[] {
     findings.push({
       check,
       state: 'warn',
-      says: `these home directories are not owned by their users: ${listed(foreign.map(({ home }) => home))}`,
-      remedy: `correct \`uid\` in farm.yaml, or give the files to the user: chown -hR ${first.uid}:${first.gid} shared${first.home}`,
+      message: `these home directories are not owned by their users: ${listed(foreign.map(({ home }) => home))}`,
+      hint: `correct \`uid\` in farm.yaml, or give the files to the user: chown -hR ${first.uid}:${first.gid} shared${first.home}`,
     });
   }
   return findings.length === 0 && homes.length > 0
-    ? [{ check, state: 'ok', says: `every home directory in a shared path exists (${homes.length})` }]
+    ? [{ check, state: 'ok', message: `every home directory in a shared path exists (${homes.length})` }]
     : findings;
 }
 
@@ -131,15 +131,15 @@ function orphanFindings(farm: Farm): readonly Finding[] {
   const ofImages = new Set(imageAccounts(farm).flatMap(({ user }) => [...user.keys()]));
   const left = orphanedHomes(farm).filter(({ name }) => !ofImages.has(name));
   if (left.length === 0) return [];
-  const says = `these home directories belong to no user in farm.yaml: ${listed(left.map(({ name }) => `shared${homesPath}/${name.replace(/[\p{Cc}\p{Cf}]/gu, '?')}`))}`;
+  const message = `these home directories belong to no user in farm.yaml: ${listed(left.map(({ name }) => `shared${homesPath}/${name.replace(/[\p{Cc}\p{Cf}]/gu, '?')}`))}`;
   // If the farm defines no users, they may come from a directory service.
-  if (farm.users.length === 0 || farm.hasOtherUsers === true) return [{ check, state: 'ok', says }];
+  if (farm.users.length === 0 || farm.hasOtherUsers === true) return [{ check, state: 'ok', message }];
   return [
     {
       check,
       state: 'warn',
-      says,
-      remedy: 'farm keeps the files of removed users; move these directories out of shared/, or delete them',
+      message,
+      hint: 'farm keeps the files of removed users; move these directories out of shared/, or delete them',
     },
   ];
 }
@@ -152,8 +152,8 @@ function splitFindings({ directory, users }: Farm): readonly Finding[] {
   return entries.flatMap((entry) => {
     const home = homes.get(entry.id);
     if (home === undefined || !existsSync(sharedDirectory(directory, home))) return [];
-    const says = `${entry.name} has files both in shared${home} and in shared${homesPath}/${archivePath(entry)}`;
-    return [{ check, state: 'warn', says, remedy: 'move the files into one of the two, and remove the other' }];
+    const message = `${entry.name} has files both in shared${home} and in shared${homesPath}/${archivePath(entry)}`;
+    return [{ check, state: 'warn', message, hint: 'move the files into one of the two, and remove the other' }];
   });
 }
 

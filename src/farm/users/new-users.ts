@@ -23,8 +23,8 @@ export function requireValidUsers(
   throw new FarmError('users.invalid', lines.sort(compare).join('\n'), 'nobody was added');
 }
 
-function formatProblem({ place, login, fullName }: Person, { says, remedy }: UserProblem): string {
-  const parts = [place, (login ?? fullName)?.slice(0, 60), `${says}; ${remedy}`];
+function formatProblem({ place, login, fullName }: Person, { message, hint }: UserProblem): string {
+  const parts = [place, (login ?? fullName)?.slice(0, 60), `${message}; ${hint}`];
   return parts
     .filter((part) => part !== undefined && part !== '')
     .join(': ')

@@ -27,10 +27,10 @@ export function passwordFindings(farm: Farm, overlay: readonly OverlayFile[]): r
       .map(({ type, path }) => ({
         check: 'passwords',
         state: 'warn',
-        says:
+        message:
           `the PAM configuration of image ${name} does not ask the server, so ` +
           `${type === 'auth' && checksLogins ? 'users cannot log in' : 'must_change_password can lock users out'}`,
-        remedy: `begin the image's /${path}, or your overlay of it, with: ${type} include farm-${type}`,
+        hint: `begin the image's /${path}, or your overlay of it, with: ${type} include farm-${type}`,
       }));
   });
 }

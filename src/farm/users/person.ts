@@ -9,8 +9,8 @@ export type Secret =
 
 /** A reason why a user cannot be added. */
 export interface UserProblem {
-  readonly says: string;
-  readonly remedy: string;
+  readonly message: string;
+  readonly hint: string;
 }
 
 /** Unvalidated input; numbers are still strings. */

@@ -12,7 +12,7 @@ export function validateUser(
 ): readonly UserProblem[] {
   const { uid, home, shell, groups = [], sshKeys = [], secret } = person;
   const problems = [...(person.faults ?? []), ...nameProblems(person)];
-  const addProblem = (says: string, remedy: string): void => void problems.push({ says, remedy });
+  const addProblem = (message: string, hint: string): void => void problems.push({ message, hint });
   if (uid !== undefined && !(/^\d{1,10}$/.test(uid) && userSchema.shape.uid.safeParse(Number(uid)).success)) {
     addProblem(`"${uid}" is not a valid user uid`, 'write a number from 1000 to 60000, or above 65535');
   }
@@ -36,7 +36,7 @@ export function isValidLogin(login: string): boolean {
 
 function nameProblems({ login, fullName }: Person): readonly UserProblem[] {
   const problems: UserProblem[] = [];
-  const addProblem = (says: string, remedy: string): void => void problems.push({ says, remedy });
+  const addProblem = (message: string, hint: string): void => void problems.push({ message, hint });
   if (login !== undefined && !isValidLogin(login)) {
     addProblem(
       `"${login}" is not a valid login`,
@@ -59,11 +59,11 @@ function groupProblems(
   if (!accountNameSchema.safeParse(group).success)
     return [
       {
-        says: `"${group}" is not a valid group name`,
-        remedy: 'write small letters, digits, dots, - and _, a letter first',
+        message: `"${group}" is not a valid group name`,
+        hint: 'write small letters, digits, dots, - and _, a letter first',
       },
     ];
   if (imageGroups === undefined || imageGroups.has(group) || groups.some(({ name }) => name === group)) return [];
-  const says = `neither farm.yaml nor the image has a group ${group}${didYouMean(group, [...groups.map(({ name }) => name), ...imageGroups])}`;
-  return [{ says, remedy: `write it into farm.yaml first: groups: { ${group}: { gid: NUMBER } }` }];
+  const message = `neither farm.yaml nor the image has a group ${group}${didYouMean(group, [...groups.map(({ name }) => name), ...imageGroups])}`;
+  return [{ message, hint: `write it into farm.yaml first: groups: { ${group}: { gid: NUMBER } }` }];
 }

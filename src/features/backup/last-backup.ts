@@ -78,9 +78,9 @@ function lastBackup(directory: string): LastBackup | undefined {
 export function backupFindings(directory: string, now: number): readonly Finding[] {
   const findings = ageFindings(directory, now);
   if (!existsSync(leftOutFile(directory))) return findings;
-  const says =
+  const message =
     "the last backup left out some users' files, because their paths are too long or they are huge sparse files";
-  return [...findings, { check, state: 'warn', says, remedy: `see the list in ${leftOutFile(directory)}` }];
+  return [...findings, { check, state: 'warn', message, hint: `see the list in ${leftOutFile(directory)}` }];
 }
 
 /** Returns the findings that need attention. An unreadable record is one of them, so the web UI stays usable. */
@@ -89,21 +89,21 @@ export function backupProblems(directory: string, now: number): readonly Finding
     return backupFindings(directory, now).filter(({ state }) => state !== 'ok');
   } catch (error) {
     if (systemCode(error) === undefined) throw error;
-    const says = `the server cannot tell when the last backup was made: ${errorMessage(error)}`;
-    return [{ check, state: 'warn', says, remedy: `check the owner and mode of ${backupDirectory(directory)}` }];
+    const message = `the server cannot tell when the last backup was made: ${errorMessage(error)}`;
+    return [{ check, state: 'warn', message, hint: `check the owner and mode of ${backupDirectory(directory)}` }];
   }
 }
 
 function ageFindings(directory: string, now: number): readonly Finding[] {
   const last = lastBackup(directory);
-  const remedy = 'run farm backup; to back up every day, set up a timer with farm unit --backup';
+  const hint = 'run farm backup; to back up every day, set up a timer with farm unit --backup';
   if (existsSync(incompleteFile(directory))) {
     return [
       {
         check,
         state: 'warn',
-        says: 'the last backup lacks files that could not be read',
-        remedy: 'run farm backup as root; it lists the files that it cannot read',
+        message: 'the last backup lacks files that could not be read',
+        hint: 'run farm backup as root; it lists the files that it cannot read',
       },
     ];
   }
@@ -114,21 +114,21 @@ function ageFindings(directory: string, now: number): readonly Finding[] {
           {
             check,
             state: 'warn',
-            says: "this farm has never been backed up, so the users' and nodes' files would be lost with this disk",
-            remedy,
+            message: "this farm has never been backed up, so the users' and nodes' files would be lost with this disk",
+            hint,
           },
         ]
       : [];
   }
   const days = Math.floor((now - last.time) / 86_400_000);
-  const says = `the last good backup was made on ${new Date(last.time).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
-  if (now - last.time <= maxBackupAgeMs) return [{ check, state: 'ok', says }];
+  const message = `the last good backup was made on ${new Date(last.time).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
+  if (now - last.time <= maxBackupAgeMs) return [{ check, state: 'ok', message }];
   return [
     {
       check,
       state: 'warn',
-      says: `${says}, ${days} days ago`,
-      remedy: 'find the cause with journalctl -u farm-backup, then run: farm backup',
+      message: `${message}, ${days} days ago`,
+      hint: 'find the cause with journalctl -u farm-backup, then run: farm backup',
     },
   ];
 }

@@ -21,16 +21,16 @@ export function haFindings({ status, cib, quorum, drbd, peer, elsewhere }: HaFac
 
 type Verdict = Omit<Finding, 'check'>;
 
-function ok(says: string): Verdict {
-  return { state: 'ok', says };
+function ok(message: string): Verdict {
+  return { state: 'ok', message };
 }
 
-function warning(says: string, remedy: string): Verdict {
-  return { state: 'warn', says, remedy };
+function warning(message: string, hint: string): Verdict {
+  return { state: 'warn', message, hint };
 }
 
-function bad(says: string, remedy: string): Verdict {
-  return { state: 'bad', says, remedy };
+function bad(message: string, hint: string): Verdict {
+  return { state: 'bad', message, hint };
 }
 
 function judge(check: string, output: Output, decide: (text: string) => Verdict): Finding {

@@ -12,7 +12,7 @@ import { isForwarding, uplinksOf } from './forwarding.ts';
 import { listTable } from './nat.ts';
 import { tableName } from './ruleset.ts';
 
-type Problem = Pick<Finding, 'says' | 'remedy'>;
+type Problem = Pick<Finding, 'message' | 'hint'>;
 
 /** A name that a Debian server can resolve if it has any internet. */
 const sampleName = 'deb.debian.org';
@@ -37,8 +37,8 @@ export async function doctor({ farm, facts: { serving, isRoot } }: DoctorContext
       {
         check: 'internet',
         state: 'warn',
-        says: "only root can check the nodes' internet access",
-        remedy: 'sudo farm doctor',
+        message: "only root can check the nodes' internet access",
+        hint: 'sudo farm doctor',
       },
     ];
   const install = internetInstallHint(networks);
@@ -47,8 +47,8 @@ export async function doctor({ farm, facts: { serving, isRoot } }: DoctorContext
       {
         check: 'internet',
         state: 'warn',
-        says: 'a program that `internet: true` needs is not installed',
-        remedy: install,
+        message: 'a program that `internet: true` needs is not installed',
+        hint: install,
       },
     ];
   const uplinks = uplinksOf(networks);
@@ -63,30 +63,30 @@ export async function doctor({ farm, facts: { serving, isRoot } }: DoctorContext
       ...(serving && network.internet?.hasResolver === true ? await resolverProblems(network.server) : []),
     ];
     findings.push(...problems.map((problem): Finding => ({ check, state: 'warn', ...problem })));
-    const says = `nodes reach the internet through ${uplinks.join(', ')}${serving ? '' : ', once farm serve runs'}`;
-    if (problems.length === 0) findings.push({ check, state: 'ok', says });
+    const message = `nodes reach the internet through ${uplinks.join(', ')}${serving ? '' : ', once farm serve runs'}`;
+    if (problems.length === 0) findings.push({ check, state: 'ok', message });
   }
   return findings;
 }
 
 function noUplink({ link }: Network): Problem {
   return {
-    says: `this server has no default route through an interface other than ${link.interface}`,
-    remedy: "connect the server's other network card to the internet",
+    message: `this server has no default route through an interface other than ${link.interface}`,
+    hint: "connect the server's other network card to the internet",
   };
 }
 
 async function natProblems(farm: Farm, nics: readonly string[]): Promise<readonly Problem[]> {
   const table = tableName(farm);
   if ((await listTable(table)) === undefined)
-    return [{ says: `the nodes cannot reach the internet, because nftables has no table ${table}`, remedy: logHint }];
+    return [{ message: `the nodes cannot reach the internet, because nftables has no table ${table}`, hint: logHint }];
   const closed = nics.filter((nic) => isForwarding(nic) === false);
   return closed.length === 0
     ? []
     : [
         {
-          says: `the nodes cannot reach the internet, because forwarding is off for ${closed.join(', ')}`,
-          remedy: logHint,
+          message: `the nodes cannot reach the internet, because forwarding is off for ${closed.join(', ')}`,
+          hint: logHint,
         },
       ];
 }
@@ -98,8 +98,8 @@ async function resolverProblems(server: Ipv4): Promise<readonly Problem[]> {
     await resolver.resolve4(sampleName);
     return [];
   } catch (error) {
-    const remedy = systemCode(error) === 'ECONNREFUSED' ? logHint : "check this server's /etc/resolv.conf";
-    return [{ says: `${server} does not resolve names: ${errorMessage(error)}`, remedy }];
+    const hint = systemCode(error) === 'ECONNREFUSED' ? logHint : "check this server's /etc/resolv.conf";
+    return [{ message: `${server} does not resolve names: ${errorMessage(error)}`, hint }];
   }
 }
 

@@ -10,8 +10,8 @@ export interface ForeignFirewall {
 }
 
 export interface Blocker {
-  readonly says: string;
-  readonly remedy: string;
+  readonly message: string;
+  readonly hint: string;
 }
 
 type Nodes = Pick<Network, 'link' | 'subnet'>;
@@ -25,14 +25,14 @@ export function forwardBlockers({ nftables, legacy }: ForeignFirewall, network: 
     const [, chain] = chains.find(([, , rules = '']) => dropsForwarded(rules)) ?? [];
     if (chain === undefined || admits(chains, network)) return [];
     const place = `${family} ${name} ${chain}`;
-    return [{ says: `the firewall's chain ${place} drops forwarded packets`, remedy: remedyFor(place, body, nic) }];
+    return [{ message: `the firewall's chain ${place} drops forwarded packets`, hint: hintFor(place, body, nic) }];
   });
   const isAccepted = legacy
     .split('\n')
     .some((rule) => rule.endsWith('-j ACCEPT') && !/^-A \S*input/i.test(rule) && names(rule, network));
   if (!/^:FORWARD DROP /m.test(legacy) || isAccepted) return blockers;
-  const remedy = remedyFor('ip filter FORWARD', legacy, nic);
-  return [...blockers, { says: "iptables' chain FORWARD drops forwarded packets", remedy }];
+  const hint = hintFor('ip filter FORWARD', legacy, nic);
+  return [...blockers, { message: "iptables' chain FORWARD drops forwarded packets", hint }];
 }
 
 function dropsForwarded(rules: string): boolean {
@@ -55,7 +55,7 @@ function names(rule: string, { link, subnet }: Nodes): boolean {
   return words.includes(link.interface) || words.includes(cidrText(subnet));
 }
 
-function remedyFor(place: string, rules: string, nic: string): string {
+function hintFor(place: string, rules: string, nic: string): string {
   if (rules.includes('ufw-user-forward')) return `ufw route allow in on ${nic}`;
   if (place.startsWith('inet firewalld '))
     return `firewall-cmd --permanent --zone=trusted --change-interface=${nic}; firewall-cmd --reload`;

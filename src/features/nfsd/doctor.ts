@@ -39,7 +39,7 @@ export function nfsdFindings(farm: Farm, serving: boolean, host: Host): readonly
   if (obstacle !== undefined) return [findingOf(obstacle, machine.isRoot ? 'bad' : 'warn'), ...pending];
   if (pending.length > 0) return pending;
   if (!host.isInstalledFor(farm.directory))
-    return [{ check, state: 'bad', says: 'farm-nfsd.service is not installed', remedy: 'farm unit --install' }];
+    return [{ check, state: 'bad', message: 'farm-nfsd.service is not installed', hint: 'farm unit --install' }];
   return paths.flatMap((path) => [
     stateOf(farm, path, serving, host),
     ...spaceWarnings(farm, path),
@@ -48,7 +48,7 @@ export function nfsdFindings(farm: Farm, serving: boolean, host: Host): readonly
 }
 
 function findingOf({ message, hint }: FarmError, state: Finding['state']): Finding {
-  return { check, state, says: message, remedy: hint };
+  return { check, state, message, hint };
 }
 
 function pendingSwitch(farm: Farm): readonly Finding[] {
@@ -56,8 +56,8 @@ function pendingSwitch(farm: Farm): readonly Finding[] {
     const plan = unlessError(['EACCES'], () => readPlan(farm.directory));
     const paths = plan === undefined ? [] : switchedPaths(plan, nfsdPaths(farm));
     if (paths.length === 0) return [];
-    const says = `${paths.join(', ')} changes its server only when farm serve starts; until then, no edit of farm.yaml applies`;
-    return [{ check, state: 'warn', says, remedy: 'switch the nodes off, and run: farm unit --install' }];
+    const message = `${paths.join(', ')} changes its server only when farm serve starts; until then, no edit of farm.yaml applies`;
+    return [{ check, state: 'warn', message, hint: 'switch the nodes off, and run: farm unit --install' }];
   } catch (error) {
     if (!(error instanceof FarmError)) throw error;
     return [findingOf(error, 'bad')];
@@ -72,11 +72,11 @@ function stateOf(farm: Farm, path: string, serving: boolean, host: Host): Findin
   const obstacle = pathObstacle(farm.directory, path);
   if (obstacle !== undefined) return findingOf(obstacle, 'bad');
   if (!serving || nodesWith(farm, path).length === 0)
-    return { check, state: 'ok', says: `nfsd will serve ${path}, once farm serve runs and a node has that path` };
+    return { check, state: 'ok', message: `nfsd will serve ${path}, once farm serve runs and a node has that path` };
   if (host.servedPaths(farm.directory).includes(path))
-    return { check, state: 'ok', says: `nfsd serves ${path} on port ${nfsdPort}` };
-  const remedy = 'journalctl -u farm -u farm-nfsd says why; then: systemctl start farm-nfsd';
-  return { check, state: 'bad', says: `nfsd does not serve ${path}`, remedy };
+    return { check, state: 'ok', message: `nfsd serves ${path} on port ${nfsdPort}` };
+  const hint = 'journalctl -u farm -u farm-nfsd says why; then: systemctl start farm-nfsd';
+  return { check, state: 'bad', message: `nfsd does not serve ${path}`, hint };
 }
 
 /** The default `reserve` is no reason to refuse `nfsd`, but does not hold there either. */
@@ -85,8 +85,8 @@ function spaceWarnings({ directory, reserve, profiles }: Farm, path: string): re
   const isWritten = profiles.some(({ shared }) => shared.some((each) => each.path === path && !each.access.readOnly));
   if (reserve === 0 || !isWritten || !existsSync(place)) return [];
   if (statSync(place).dev !== statSync(stateDirectory(directory)).dev) return [];
-  const says = `nfsd keeps no \`reserve\`, so users of ${path} can fill the disk that has the nodes' roots`;
-  return [{ check, state: 'warn', says, remedy: `mount a file system of its own on ${place}, or set \`reserve: 0\`` }];
+  const message = `nfsd keeps no \`reserve\`, so users of ${path} can fill the disk that has the nodes' roots`;
+  return [{ check, state: 'warn', message, hint: `mount a file system of its own on ${place}, or set \`reserve: 0\`` }];
 }
 
 function imageWarnings(farm: Farm, path: string): readonly Finding[] {
@@ -95,7 +95,7 @@ function imageWarnings(farm: Farm, path: string): readonly Finding[] {
     const root = currentRoot(farm.directory, image);
     const has = (file: string): boolean => lstatSync(join(root, file), { throwIfNoEntry: false }) !== undefined;
     if (!existsSync(root) || has('usr/sbin/mount.nfs') || has('sbin/mount.nfs')) return [];
-    const says = `image ${image} has no mount.nfs, and may be unable to mount ${path} by NFSv4`;
-    return [{ check, state: 'warn' as const, says, remedy: 'use an image with nfs-common, such as debian-13' }];
+    const message = `image ${image} has no mount.nfs, and may be unable to mount ${path} by NFSv4`;
+    return [{ check, state: 'warn' as const, message, hint: 'use an image with nfs-common, such as debian-13' }];
   });
 }

@@ -32,16 +32,16 @@ export function doctor({ farm }: Pick<DoctorContext, 'farm'>): readonly Finding[
       ({ check, program, packages }): Finding => ({
         check,
         state: 'warn',
-        says: `\`${check}\` is set in farm.yaml, but no image of the nodes has /${program}`,
-        remedy: `run farm image build classroom, or add ${packages} to your recipe`,
+        message: `\`${check}\` is set in farm.yaml, but no image of the nodes has /${program}`,
+        hint: `run farm image build classroom, or add ${packages} to your recipe`,
       }),
     );
   if (farm.veyon && veyonTeachers(farm).length === 0) {
     findings.push({
       check: 'veyon',
       state: 'warn',
-      says: 'nobody teaches a class, so nobody can see the screens',
-      remedy: 'give a class its teacher: farm user teach LOGIN CLASS',
+      message: 'nobody teaches a class, so nobody can see the screens',
+      hint: 'give a class its teacher: farm user teach LOGIN CLASS',
     });
   }
   if (farm.classes.length === 0) return findings;
@@ -51,11 +51,11 @@ export function doctor({ farm }: Pick<DoctorContext, 'farm'>): readonly Finding[
 function importFindings(farm: Farm): readonly Finding[] {
   const record = new ImportLog(farm).overwritten();
   if (record === undefined) return [];
-  const says = `farm.yaml lacks the changes from the import of ${printable(record.source)}; an older file may have been saved over it`;
-  const remedy =
+  const message = `farm.yaml lacks the changes from the import of ${printable(record.source)}; an older file may have been saved over it`;
+  const hint =
     'delete no home, and put the newer file back or see docs/reference/commands/user.md; ' +
     'if this is intended, run farm user undo';
-  return [{ check: 'accounts', state: 'warn', says, remedy }];
+  return [{ check: 'accounts', state: 'warn', message, hint }];
 }
 
 /** This check opens no folder, because doctor must answer while the disk of the homes is frozen. */
@@ -65,8 +65,8 @@ function folderFindings(farm: Farm): readonly Finding[] {
   return farm.classes.flatMap(({ name, gid }) => {
     const roster = rosters.get(gid);
     if (roster === undefined || strangersTo(roster, pupilsOf(name)).length === 0) return [];
-    const says = `class ${name} has a folder that belongs to other pupils`;
-    const remedy = `import its list, which gives it the right folder; if this one is right, add --keep-folder ${name}`;
-    return [{ check: 'classes', state: 'warn', says, remedy }];
+    const message = `class ${name} has a folder that belongs to other pupils`;
+    const hint = `import its list, which gives it the right folder; if this one is right, add --keep-folder ${name}`;
+    return [{ check: 'classes', state: 'warn', message, hint }];
   });
 }

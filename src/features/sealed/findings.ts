@@ -21,37 +21,37 @@ const check = 'sealed';
 export function sealFindings(farm: Farm, { missingPackages, oldImages, status }: SealFacts): readonly Finding[] {
   const pending = status.seal?.pending;
   const findings: Finding[] =
-    pending === undefined ? [] : [{ check, state: 'warn', says: pending.reason, remedy: pending.hint }];
+    pending === undefined ? [] : [{ check, state: 'warn', message: pending.reason, hint: pending.hint }];
   if (!isSealed(farm)) return findings;
   if (missingPackages.length > 0)
     findings.push({
       check,
       state: 'bad',
-      says: `a sealed farm needs these packages, which are not installed: ${missingPackages.join(', ')}`,
-      remedy: installCommand(...missingPackages),
+      message: `a sealed farm needs these packages, which are not installed: ${missingPackages.join(', ')}`,
+      hint: installCommand(...missingPackages),
     });
   for (const image of oldImages)
     findings.push({
       check,
       state: 'bad',
-      says: `the image ${image} cannot open a tunnel: it is too old, or lacks farm-pack or the module wireguard`,
-      remedy: `farm image build ${image}`,
+      message: `the image ${image} cannot open a tunnel: it is too old, or lacks farm-pack or the module wireguard`,
+      hint: `farm image build ${image}`,
     });
   if (farm.networks.some(({ unknown }) => unknown.kind === 'register'))
     findings.push({
       check,
       state: 'warn',
-      says: 'with `unknown: register`, any machine that is plugged in can become a node',
-      remedy: 'remove that setting from farm.yaml once all PCs are added',
+      message: 'with `unknown: register`, any machine that is plugged in can become a node',
+      hint: 'remove that setting from farm.yaml once all PCs are added',
     });
   findings.push(...nodeFindings(status.nodes));
-  return findings.length > 0 ? findings : [{ check, state: 'ok', says: 'nothing is missing' }];
+  return findings.length > 0 ? findings : [{ check, state: 'ok', message: 'nothing is missing' }];
 }
 
 function nodeFindings(nodes: readonly NodeStatus[]): readonly Finding[] {
-  const about = (selects: (node: NodeStatus) => boolean, says: string, remedy: string): readonly Finding[] => {
+  const about = (selects: (node: NodeStatus) => boolean, message: string, hint: string): readonly Finding[] => {
     const names = nodes.filter(selects).map(({ name }) => name);
-    return names.length === 0 ? [] : [{ check, state: 'warn', says: `${foldNames(names)}: ${says}`, remedy }];
+    return names.length === 0 ? [] : [{ check, state: 'warn', message: `${foldNames(names)}: ${message}`, hint }];
   };
   return [
     ...about(

@@ -30,12 +30,12 @@ export function trustFindings(farm: Farm, statuses: readonly NodeStatus[]): read
     ];
   const ids = new Set(trustedNodes);
   const trusted = farm.nodes.filter(({ id }) => ids.has(id));
-  const says =
+  const message =
     trusted.length === 0
       ? 'no node is in `trusted_nodes`, so programs migrate only where their users send them'
       : `programs migrate by themselves only to the \`trusted_nodes\`: ${namesOf(trusted)}`;
   return [
-    { check, state: 'ok', says },
+    { check, state: 'ok', message },
     ...warningAbout(
       trusted.filter(({ profile }) => profile.consoleLogin),
       'the node is trusted, but `console_login` makes anybody at its keyboard root',
@@ -58,8 +58,8 @@ type Named = readonly { readonly name: string }[];
 
 const namesOf = (nodes: Named): string => foldNames(nodes.map(({ name }) => name));
 
-const warning = (says: string, remedy: string): Finding => ({ check, state: 'warn', says, remedy });
+const warning = (message: string, hint: string): Finding => ({ check, state: 'warn', message, hint });
 
-function warningAbout(nodes: Named, says: string, remedy: string): readonly Finding[] {
-  return nodes.length === 0 ? [] : [warning(`${namesOf(nodes)}: ${says}`, remedy)];
+function warningAbout(nodes: Named, message: string, hint: string): readonly Finding[] {
+  return nodes.length === 0 ? [] : [warning(`${namesOf(nodes)}: ${message}`, hint)];
 }

@@ -24,8 +24,8 @@ const check = 'batch';
 /** Without SrunPortRange, srun listens on any free port. */
 const suggestedSrunPorts = '60001-63000';
 
-function warning(says: string, remedy: string | undefined): Finding {
-  return { check, state: 'warn', says, ...(remedy === undefined ? {} : { remedy }) };
+function warning(message: string, hint: string | undefined): Finding {
+  return { check, state: 'warn', message, ...(hint === undefined ? {} : { hint }) };
 }
 
 export const doctor: DoctorCheck = async ({ farm, status, facts }) => [
@@ -40,8 +40,8 @@ export async function batchFindings(
   now: number,
 ): Promise<readonly Finding[]> {
   if (farm.batch === undefined) return [];
-  const clashes = accountClashes(farm).map((says) =>
-    warning(says, 'Slurm runs jobs by uid, so give the user the same name and uid in farm.yaml as on the server'),
+  const clashes = accountClashes(farm).map((message) =>
+    warning(message, 'Slurm runs jobs by uid, so give the user the same name and uid in farm.yaml as on the server'),
   );
   try {
     return [...(await queueFindings(farm, statuses, now)), ...clashes];
@@ -85,7 +85,7 @@ async function queueFindings(farm: Farm, statuses: readonly NodeStatus[], now: n
   const inSlurm = await slurmNodes(farm.directory);
   const recent = refusals.filter(({ at }) => now - at < refusalTtlMs);
   return [
-    { check, state: 'ok', says: `slurmctld ${release.toFixed(2)} answers; nodes in the queue: ${inSlurm.length}` },
+    { check, state: 'ok', message: `slurmctld ${release.toFixed(2)} answers; nodes in the queue: ${inSlurm.length}` },
     ...failed,
     ...(outside.length === 0
       ? []
@@ -100,7 +100,7 @@ async function queueFindings(farm: Farm, statuses: readonly NodeStatus[], now: n
   ];
 }
 
-const refusalMessages: Readonly<Record<Refusal['why'], readonly [says: string, remedy: string]>> = {
+const refusalMessages: Readonly<Record<Refusal['why'], readonly [message: string, hint: string]>> = {
   key: [
     'the node has another munge key than the server',
     'run on the node: systemctl restart munge slurmd; if that does not help, farm explain ' +
@@ -114,15 +114,15 @@ const refusalMessages: Readonly<Record<Refusal['why'], readonly [says: string, r
 
 function refusalFindings({ nodes }: Pick<Farm, 'nodes'>, refusals: readonly Refusal[]): readonly Finding[] {
   const names = new Set(nodes.map(({ name }) => name));
-  const ofNodes = Object.entries(refusalMessages).flatMap(([why, [says, remedy]]) => {
+  const ofNodes = Object.entries(refusalMessages).flatMap(([why, [message, hint]]) => {
     const senders = refusals
       .filter((refusal) => refusal.why === why && names.has(refusal.from))
       .map(({ from }) => from);
-    return senders.length === 0 ? [] : [warning(`${foldNames(senders)}: ${says}`, remedy)];
+    return senders.length === 0 ? [] : [warning(`${foldNames(senders)}: ${message}`, hint)];
   });
   if (refusals.every(({ from }) => names.has(from))) return ofNodes;
-  const remedy = 'two farms may be in one network: give each a network of its own';
-  return [...ofNodes, warning('an unknown machine contacts the queue, and munge refuses it', remedy)];
+  const hint = 'two farms may be in one network: give each a network of its own';
+  return [...ofNodes, warning('an unknown machine contacts the queue, and munge refuses it', hint)];
 }
 
 function nodesWithLostHardware(farm: Farm, statuses: readonly NodeStatus[]): ReadonlySet<string> {
@@ -142,14 +142,14 @@ function drainedFindings(nodes: readonly SlurmNode[], withLostHardware: Readonly
   return [...reasons].map((reason) => {
     const drained = nodes.filter((node) => node.reason === reason).map(({ name }) => name);
     const names = foldNames(drained);
-    const says = `${names}: the node takes no jobs: ${reason}`;
+    const message = `${names}: the node takes no jobs: ${reason}`;
     if (isMountReason(reason))
       return warning(
-        says,
+        message,
         `if that is new in farm.yaml, restart the node; otherwise see why with: farm ssh ${names} -- systemctl status --failed`,
       );
     return warning(
-      says,
+      message,
       drained.every((name) => withLostHardware.has(name))
         ? `repair the PC, or accept its present hardware with: farm batch accept ${names}`
         : `see the details with: scontrol show node ${names}`,

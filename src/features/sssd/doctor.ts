@@ -15,8 +15,8 @@ export function doctor({ farm }: Pick<DoctorContext, 'farm'>): readonly Finding[
   const path = join(sssdDirectory(farm.directory), 'sssd.conf');
   if (farm.sssd) return [...configurationFindings(farm, path), ...imageFindings(farm)];
   if (!hasSlurm(farm) || !existsSync(path)) return [];
-  const says = "the nodes have an sssd.conf, but Slurm does not know the directory's users";
-  return [{ check, state: 'warn', says, remedy: 'write `sssd: true` into farm.yaml' }];
+  const message = "the nodes have an sssd.conf, but Slurm does not know the directory's users";
+  return [{ check, state: 'warn', message, hint: 'write `sssd: true` into farm.yaml' }];
 }
 
 /** The field belongs to the feature slurm, without which this one must compile too. */
@@ -26,24 +26,24 @@ function hasSlurm(farm: Farm): boolean {
 
 function configurationFindings(farm: Farm, path: string): readonly Finding[] {
   if (existsSync(`${path}.hbs`)) {
-    const says = `${path}.hbs is a template, which Slurm's controller cannot use`;
-    return hasSlurm(farm) ? [{ check, state: 'bad', says, remedy: 'make it a plain file, with mode 600' }] : [];
+    const message = `${path}.hbs is a template, which Slurm's controller cannot use`;
+    return hasSlurm(farm) ? [{ check, state: 'bad', message, hint: 'make it a plain file, with mode 600' }] : [];
   }
   if (!existsSync(path))
-    return [{ check, state: 'bad', says: `there is no ${path}`, remedy: 'docs/nodes/ldap.md has an example' }];
+    return [{ check, state: 'bad', message: `there is no ${path}`, hint: 'docs/nodes/ldap.md has an example' }];
   if ((statSync(path).mode & 0o077) !== 0)
-    return [{ check, state: 'bad', says: `others may read ${path}, so SSSD refuses it`, remedy: `chmod 600 ${path}` }];
+    return [{ check, state: 'bad', message: `others may read ${path}, so SSSD refuses it`, hint: `chmod 600 ${path}` }];
   // A user who may not read the file cannot check it.
   const text = unlessError(['EACCES'], () => readFileSync(path, 'utf8'));
   if (text === undefined || /^\s*services\s*=(?=.*\bnss\b)(?=.*\bpam\b)/m.test(text)) return [];
-  const remedy = 'write `services = nss, pam` into its section [sssd]';
-  return [{ check, state: 'bad', says: `${path} does not start the services that logins need`, remedy }];
+  const hint = 'write `services = nss, pam` into its section [sssd]';
+  return [{ check, state: 'bad', message: `${path} does not start the services that logins need`, hint }];
 }
 
 function imageFindings({ directory, nodes }: Farm): readonly Finding[] {
   return imagesOf(nodes).flatMap((image): Finding[] => {
     const root = join(imagesDirectory(directory), image, 'current', 'root');
     if (!existsSync(root) || existsSync(join(root, 'usr/sbin/sssd'))) return [];
-    return [{ check, state: 'warn', says: `image ${image} has no SSSD`, remedy: `farm image build ${image}` }];
+    return [{ check, state: 'warn', message: `image ${image} has no SSSD`, hint: `farm image build ${image}` }];
   });
 }

@@ -23,10 +23,10 @@ export function standbyFinding(farm: string, now: number): Finding | undefined {
         'set one up with farm standby init HOST, or do without one: farm standby forget',
       );
     if (copyTime === undefined) return warning('the standby has no copy of the farm yet', 'farm standby sync');
-    const says = `the standby's copy dates from ${new Date(copyTime).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
+    const message = `the standby's copy dates from ${new Date(copyTime).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
     if (now - copyTime > maxCopyAgeMs)
       return warning(
-        `${says}, and is out of date`,
+        `${message}, and is out of date`,
         'find the cause with journalctl -u farm-standby, then run: farm standby sync',
       );
     if (otherVersion !== undefined)
@@ -34,15 +34,15 @@ export function standbyFinding(farm: string, now: number): Finding | undefined {
         `the standby has another version of farm, ${otherVersion}`,
         'install the same version of farm on both servers',
       );
-    return { check, state: 'ok', says };
+    return { check, state: 'ok', message };
   } catch (error) {
     if (!(error instanceof FarmError)) throw error;
-    return { check, state: 'bad', says: error.message, remedy: error.hint };
+    return { check, state: 'bad', message: error.message, hint: error.hint };
   }
 }
 
-function warning(says: string, remedy: string): Finding {
-  return { check, state: 'warn', says, remedy };
+function warning(message: string, hint: string): Finding {
+  return { check, state: 'warn', message, hint };
 }
 
 export const doctor: DoctorCheck = ({ farm }) => [standbyFinding(farm.directory, Date.now()) ?? []].flat();

@@ -40,6 +40,6 @@ export const server: FeatureServer = {
 function withStandby(status: FarmStatus, directory: string, now: number): FarmStatus {
   const finding = standbyFinding(directory, now);
   if (finding === undefined || finding.state === 'ok') return status;
-  const standby = { reason: finding.says, hint: finding.remedy };
+  const standby = { reason: finding.message, hint: finding.hint };
   return { ...status, standby, problems: [...(status.problems ?? []), { check: finding.check, ...standby }] };
 }

@@ -24,15 +24,15 @@ export function doctor({ farm: { swap, directory, nodes } }: Pick<DoctorContext,
     const has = (path: string): boolean => existsSync(join(root, path));
     const missing = programs.find((path) => !has(path) && !has(join(runtimePrograms, basename(path))));
     if (!existsSync(root) || missing === undefined) return [];
-    const remedy = 'build the image again, with nbd-client, dmsetup, nbdkit and Perl in its recipe';
-    return [{ check, state: 'warn', says: `image ${image} has no /${missing}, which swap needs`, remedy }];
+    const hint = 'build the image again, with nbd-client, dmsetup, nbdkit and Perl in its recipe';
+    return [{ check, state: 'warn', message: `image ${image} has no /${missing}, which swap needs`, hint }];
   });
   if (swap.server > 0 && !isInstalled('nbdkit'))
     findings.push({
       check,
       state: 'bad',
-      says: 'nbdkit is not installed, and `swap.server` needs it',
-      remedy: installCommand('nbdkit'),
+      message: 'nbdkit is not installed, and `swap.server` needs it',
+      hint: installCommand('nbdkit'),
     });
   return findings;
 }

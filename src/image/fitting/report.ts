@@ -10,7 +10,7 @@ export interface ReportRow {
   readonly works: 'yes' | 'partly' | 'no';
   /** How it works, or why it does not. */
   readonly detail: string;
-  readonly remedy?: string;
+  readonly hint?: string;
 }
 
 export interface ReportedImage {
@@ -25,8 +25,8 @@ export interface ReportedImage {
 type Verdict = Omit<ReportRow, 'subject'>;
 
 const yes = (detail = ''): Verdict => ({ works: 'yes', detail });
-const partly = (detail: string, remedy: string): Verdict => ({ works: 'partly', detail, remedy });
-const no = (detail: string, remedy: string): Verdict => ({ works: 'no', detail, remedy });
+const partly = (detail: string, hint: string): Verdict => ({ works: 'partly', detail, hint });
+const no = (detail: string, hint: string): Verdict => ({ works: 'no', detail, hint });
 
 const programNames = { node: 'Node.js', perl: 'Perl', criu: 'CRIU' } as const;
 const otherKernel = 'import it with --kernel-from debian-13, or install a newer kernel in it';

@@ -3,8 +3,8 @@ import { printable } from '../../base/printable.ts';
 import type { ExtendedAttributes } from '../formats/extended-attributes.ts';
 
 export interface NfsLimitation {
-  readonly says: string;
-  readonly remedy: string;
+  readonly message: string;
+  readonly hint: string;
 }
 
 const capability = 'security.capability';
@@ -39,8 +39,8 @@ export function findNfsLimitations(image: string, programs: readonly string[], i
   const [first] = programs;
   if (first === undefined) return [];
   const inRam = isPacked ? '`root: ram` keeps them' : '`root: ram` keeps them only with mksquashfs 4.5 or newer';
-  const remedy = `${inRam}; or let a program run as root: farm image exec ${image} -- chmod u+s ${displayPath(first)}`;
-  return [{ says: lostCapabilitiesMessage(programs), remedy }];
+  const hint = `${inRam}; or let a program run as root: farm image exec ${image} -- chmod u+s ${displayPath(first)}`;
+  return [{ message: lostCapabilitiesMessage(programs), hint }];
 }
 
 /** Drops paths that lose only their SELinux label, which every file on Fedora-like systems has. */

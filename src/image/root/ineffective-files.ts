@@ -7,8 +7,8 @@ import { isWithin } from '../../base/files/paths.ts';
 export interface IneffectiveFile {
   /** The path in the root. An overlay file of this name settles the matter. */
   readonly path: string;
-  readonly says: string;
-  readonly remedy: string;
+  readonly message: string;
+  readonly hint: string;
 }
 
 const maxFileBytes = 1024 * 1024;
@@ -18,28 +18,28 @@ const hiddenFiles = [
   {
     path: 'etc/fstab',
     ownLine: /^[ \t]*[^#\s]\S*[ \t]+\/(?!(boot|proc|sys|dev|media)\b)\S+[ \t]/m,
-    remedy: 'move them to `mounts` in farm.yaml, or add them with: farm overlay edit /etc/fstab',
+    hint: 'move them to `mounts` in farm.yaml, or add them with: farm overlay edit /etc/fstab',
   },
-  { path: 'etc/hosts', ownLine: /^[ \t]*(?!127\.)\d+\./m, remedy: 'add them with: farm overlay edit /etc/hosts' },
+  { path: 'etc/hosts', ownLine: /^[ \t]*(?!127\.)\d+\./m, hint: 'add them with: farm overlay edit /etc/hosts' },
 ];
 
 export function findIneffectiveFiles(root: string): readonly IneffectiveFile[] {
   const found: IneffectiveFile[] = [];
-  for (const { path, ownLine, remedy } of hiddenFiles) {
+  for (const { path, ownLine, hint } of hiddenFiles) {
     const stat = statInRoot(root, path);
     if (stat?.isFile() && stat.size <= maxFileBytes && ownLine.test(readFileSync(join(root, path), 'latin1')))
       found.push({
         path,
-        says: `nodes do not get the lines of the image's /${path}, since farm writes that file`,
-        remedy,
+        message: `nodes do not get the lines of the image's /${path}, since farm writes that file`,
+        hint,
       });
   }
   const path = 'etc/systemd/network';
   if (statInRoot(root, path)?.isDirectory() && readdirSync(join(root, path)).some((name) => name.endsWith('.network')))
     found.push({
       path,
-      says: `the image's files in /${path} do not start systemd-networkd`,
-      remedy: `use \`interfaces\` in farm.yaml, or move the files to overlays/root/${path}`,
+      message: `the image's files in /${path} do not start systemd-networkd`,
+      hint: `use \`interfaces\` in farm.yaml, or move the files to overlays/root/${path}`,
     });
   return found;
 }

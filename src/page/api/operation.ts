@@ -10,6 +10,7 @@ import type { HttpResponse } from '../../boot/http/responses.ts';
 import type { HttpRequest } from '../../boot/http/server.ts';
 import type { Node } from '../../farm/config/farm.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
+import type { Finding } from '../../farm/explain/finding.ts';
 import type { Audiences } from '../audiences.ts';
 import type { Commands } from '../commands.ts';
 import type { LastHour } from '../last-hour.ts';
@@ -20,7 +21,6 @@ import type { RecentLog } from '../recent-log.ts';
 import type { PageRole } from '../roles.ts';
 import { isCurrent } from '../roles.ts';
 import type { DescribeAccount } from '../room.ts';
-import type { Problem } from '../schemas.ts';
 import type { Login, Tokens } from '../tokens.ts';
 
 export const apiPath = '/api/v1';
@@ -32,7 +32,7 @@ export interface PageFeature {
   readonly role?: PageRole;
   readonly describeAccount?: DescribeAccount;
   /** Returns problems that only administrators see. It runs every second while a browser is logged in. */
-  readonly problems?: (farmDirectory: string, now: number) => readonly Problem[];
+  readonly problems?: (farmDirectory: string, now: number) => readonly Finding[];
 }
 
 /** Context shared by all operations. */

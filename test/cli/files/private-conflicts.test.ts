@@ -161,7 +161,7 @@ it.each([
 ])('doctor on %j warns of %s', (lines, word) => {
   addToProfile(...lines);
   appendFileSync(join(directory, 'farm.yaml'), 'users: { ann: { uid: 1001 } }\n');
-  expect(forgetFindings(loadFarm(directory)).map(({ says }) => says)).toEqual(
+  expect(forgetFindings(loadFarm(directory)).map(({ message }) => message)).toEqual(
     word === undefined ? [] : [expect.stringContaining(word)],
   );
 });

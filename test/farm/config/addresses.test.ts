@@ -46,7 +46,7 @@ nodes:
 
 const farm = (...words: string[]): Promise<string> => printedBy(directory, words);
 const add = (...words: string[]): Promise<string> => farm('add-node', '52:54:00:00:00:02', ...words);
-const warnings = (): readonly string[] => configWarnings(loadFarm(directory)).map(({ says }) => says);
+const warnings = (): readonly string[] => configWarnings(loadFarm(directory)).map(({ message }) => message);
 const store = 'interfaces: { store: { nic: eno2, range: 10.20.0.1-10.20.0.240/24 } }';
 
 describe.each<[string, Keys]>([
@@ -71,10 +71,10 @@ describe.each<[string, Keys]>([
 
   it('causes a warning if it is chosen, but not at a later edit', async () => {
     makeFarm(keys);
-    const says = `n2 gets 10.11.0.12, which is also the address of ${role}`;
-    expect(await add('--ip', '10.11.0.12', '--dry-run')).toContain(says);
-    expect(await add('--ip', '10.11.0.12')).toContain(says);
-    expect(warnings()).toEqual([says]);
+    const message = `n2 gets 10.11.0.12, which is also the address of ${role}`;
+    expect(await add('--ip', '10.11.0.12', '--dry-run')).toContain(message);
+    expect(await add('--ip', '10.11.0.12')).toContain(message);
+    expect(warnings()).toEqual([message]);
     expect(await farm('node', 'set', 'n2', '--tag', 'new')).toBe('');
   });
 });
@@ -144,7 +144,7 @@ describe("a file server's name", () => {
     expect(await mount('filer')).toContain('n1 cannot resolve filer');
     const loaded = loadFarm(directory);
     expect(deviceFindings(loaded, trialOverlay(loaded, directory, builtinOverlays))).toContainEqual(
-      expect.objectContaining({ says: expect.stringContaining('n1 cannot resolve filer') }),
+      expect.objectContaining({ message: expect.stringContaining('n1 cannot resolve filer') }),
     );
   });
 

@@ -76,7 +76,10 @@ it('refuses swap on a disk in a sealed farm', () => {
 
 it('warns of kernel arguments for another initramfs', () => {
   expect(configWarnings(farmWith('kernel_args: [quiet, ip=dhcp]'))).toEqual([
-    { says: "kernel_args of node n1: farm's initramfs ignores ip=dhcp", remedy: expect.stringContaining('interfaces') },
+    {
+      message: "kernel_args of node n1: farm's initramfs ignores ip=dhcp",
+      hint: expect.stringContaining('interfaces'),
+    },
   ]);
 });
 
@@ -87,5 +90,5 @@ it.each([
   ['/dev/mapper/stripe', false],
 ])('warns of the disk %s: %s', (device, warns) => {
   const warnings = configWarnings(farmWith(`disks: { a: { device: "${device}", scratch: /a } }`));
-  expect(warnings.map(({ says }) => says.split(' can ')[0])).toEqual(warns ? [`disks of n[1,9]: ${device}`] : []);
+  expect(warnings.map(({ message }) => message.split(' can ')[0])).toEqual(warns ? [`disks of n[1,9]: ${device}`] : []);
 });

@@ -59,7 +59,7 @@ it('stays short with many nodes, paths and errors, and counts what it leaves out
   const text = conflictsParagraph({ conflicts: summary });
   expect(text).toMatch(/n1 +\/var\/lib\/dpkg .*n1 +and 4996 more\n.*and 990 more, on other sets of nodes\n/s);
   expect(text).toContain('m[6-300] could not be checked');
-  expect(conflictFindings(summary).map(({ says }) => says)).toContain(
+  expect(conflictFindings(summary).map(({ message }) => message)).toContain(
     'some of n[1-1000] have other conflicts, 990 in all',
   );
 });
@@ -75,6 +75,6 @@ it('shows a name as UTF-8, without its control characters', () => {
   const summary = summarize(foldConflicts(new Map([['n1', [changed(path)]]])), []);
   expect(conflictsParagraph({ conflicts: summary })).toContain('/etc/grüße?[2J?  changed');
   expect(conflictFindings(summary)).toMatchObject([
-    { says: "n1: the node's own version hides an update of /etc/grüße?[2J?", nodes: ['n1'] },
+    { message: "n1: the node's own version hides an update of /etc/grüße?[2J?", nodes: ['n1'] },
   ]);
 });

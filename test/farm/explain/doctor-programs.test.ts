@@ -6,13 +6,13 @@ import { programFinding } from '../../../src/farm/explain/doctor-programs.ts';
 it('names only the packages of programs that are missing', () => {
   expect(programFinding(() => true)).toMatchObject({ state: 'ok' });
   expect(programFinding((program) => program !== 'mksquashfs' && program !== 'ssh')).toMatchObject({
-    says: 'these programs are not installed: mksquashfs, ssh',
-    remedy: 'apt-get install squashfs-tools openssh-client',
+    message: 'these programs are not installed: mksquashfs, ssh',
+    hint: 'apt-get install squashfs-tools openssh-client',
   });
 });
 
 it('matches docs/getting-started/classroom.md on a bare server', () => {
   expect(readFileSync(new URL('../../../docs/getting-started/classroom.md', import.meta.url), 'utf8')).toContain(
-    `    ${programFinding(() => false).remedy}\n`,
+    `    ${programFinding(() => false).hint}\n`,
   );
 });

@@ -50,7 +50,7 @@ const well: ServerFacts = {
 const troubles = (findings: readonly Finding[]): readonly string[] =>
   findings
     .filter(({ state }) => state !== 'ok')
-    .map(({ state, check, says, remedy }) => `${state} ${check}: ${says} -> ${remedy ?? ''}`);
+    .map(({ state, check, message, hint }) => `${state} ${check}: ${message} -> ${hint ?? ''}`);
 
 describe('farm doctor', () => {
   it('finds no problem on a healthy server', () => {
@@ -168,8 +168,8 @@ describe('farm doctor', () => {
       text().replace('n1:', `n2: { id: 2, mac: "52:54:00:00:00:02", ip: 10.11.0.11 }\n  ${name}:`),
       '/lab',
     );
-    const remedy = `-> give it another name: farm node rename ${alone} NAME`;
-    expect(troubles(diagnose(named, well))).toEqual([expect.stringContaining(remedy)]);
+    const hint = `-> give it another name: farm node rename ${alone} NAME`;
+    expect(troubles(diagnose(named, well))).toEqual([expect.stringContaining(hint)]);
     expect(selectNodes(named, [alone]).map((node) => node.name)).toEqual([name]);
     expect(selectNodes(named, ['all'])).toHaveLength(2);
   });
@@ -252,7 +252,7 @@ describe('farm doctor', () => {
     ],
     [
       'files that it may not read',
-      { kind: 'failed', why: '/etc/shadow cannot be read', remedy: 'run it as root' },
+      { kind: 'failed', why: '/etc/shadow cannot be read', hint: 'run it as root' },
       ['bad users of this server: /etc/shadow cannot be read -> run it as root'],
     ],
   ])('reports the accounts of this server: %s', (_name, serverAccounts, wanted) => {

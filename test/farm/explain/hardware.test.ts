@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import type { LackingDevice } from '../../../src/cluster/messages/server/facts.ts';
 import { loadFarm } from '../../../src/farm/config/config.ts';
-import { firmwareRemedy } from '../../../src/farm/explain/hardware/firmware-packages.ts';
+import { firmwareHint } from '../../../src/farm/explain/hardware/firmware-packages.ts';
 import { lackingDeviceFindings } from '../../../src/farm/explain/hardware/lacking-devices.ts';
 import type { NodeStatus } from '../../../src/farm/machines/status-response.ts';
 import { makeImage } from '../../support/made-image.ts';
@@ -26,8 +26,8 @@ test.each([
   ['acme/a.bin', 'trixie', debian, '`apt-file search acme/a.bin`'],
   ['rtl_nic/rtl8168h-2.fw', 'noble', { 'ubuntu-keyring': '1' }, 'add the package linux-firmware '],
   ['intel/sof/sof-tgl.ri', 'rocky', {}, 'add the package alsa-sof-firmware '],
-])('the remedy for %s in %s with %j is: %s', (file, suite, packages, remedy) => {
-  expect(firmwareRemedy(file, { name: 'a', suite, packages })).toContain(remedy);
+])('the hint for %s in %s with %j is: %s', (file, suite, packages, hint) => {
+  expect(firmwareHint(file, { name: 'a', suite, packages })).toContain(hint);
 });
 
 test('nodes that lack the same share a finding, and an older agent gives none', async () => {
@@ -51,10 +51,10 @@ test('nodes that lack the same share a finding, and an older agent gives none', 
   expect(lackingDeviceFindings(loadFarm(top), nodes)).toMatchObject([
     {
       state: 'warn',
-      says: 'n[1-2]: the network card 10ec:8168 lacks the firmware rtl_nic/rtl8168h-2.fw',
-      remedy: expect.stringContaining('firmware-realtek to image debian-13'),
+      message: 'n[1-2]: the network card 10ec:8168 lacks the firmware rtl_nic/rtl8168h-2.fw',
+      hint: expect.stringContaining('firmware-realtek to image debian-13'),
     },
-    { says: 'n2: the network card 10ec:8127 has no driver', remedy: expect.stringContaining('a newer kernel') },
-    { says: 'n3: the driver nouveau did not accept the graphics card 10de:2b85' },
+    { message: 'n2: the network card 10ec:8127 has no driver', hint: expect.stringContaining('a newer kernel') },
+    { message: 'n3: the driver nouveau did not accept the graphics card 10de:2b85' },
   ]);
 });

@@ -25,7 +25,7 @@ test.each([
   ['etc/apt/sources.list.d/acme.sources', 'URIs: https://ann:secret@apt.example.org/\n'],
 ])('reports /%s', async (path, text) => {
   expect(await findingsFor({ [path]: text })).toMatchObject([
-    { state: 'warn', says: expect.stringMatching(`: /${path}$`) },
+    { state: 'warn', message: expect.stringMatching(`: /${path}$`) },
   ]);
 });
 

@@ -73,7 +73,7 @@ test('verification accepts a snapshot but reports a stray file', async () => {
     verifyVersion(directory, version, JSON.parse(readFileSync(join(directory, 'manifest.json'), 'utf8')), () => {});
   expect(faults()).toEqual([]);
   writeFileSync(join(directory, 'agent.snapshot'), '');
-  expect(faults()).toEqual([{ path: 'agent.snapshot', says: 'does not belong there' }]);
+  expect(faults()).toEqual([{ path: 'agent.snapshot', message: 'does not belong there' }]);
 });
 
 test('a node with its root in memory gets no snapshot', async () => {

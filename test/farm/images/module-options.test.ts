@@ -104,7 +104,7 @@ test('doctor names the rules that have no effect', () => {
   const overlay = overlayOf({
     'a.conf$$HOST=n1$$': 'softdep r8169 pre: realtek\nalias pci:v1* ixgbe\nblacklist r8169',
   });
-  expect(moduleOptionFindings(loadFarm(top), overlay).map(({ says, remedy }) => `${says}; ${remedy}`)).toEqual([
+  expect(moduleOptionFindings(loadFarm(top), overlay).map(({ message, hint }) => `${message}; ${hint}`)).toEqual([
     expect.stringMatching(/^\/etc\/modprobe.d\/a.conf: `softdep` for r8169 has no effect.*; use `options`/),
     expect.stringMatching(/`alias` for ixgbe .*put the file into image new$/),
     expect.stringMatching(/ixgbe.conf: `options` for ixgbe .*; build or import image old again$/),

@@ -154,7 +154,7 @@ describe('changed ids', () => {
       const start = { version: `hall/${version}`, epoch: 1, next: 2 ** 31 };
       writeFileSync(join(directory, 'state/private', node, 'journal'), `${JSON.stringify([{ start }])}\n`);
     }
-    expect(pendingIdChangeFindings(loadFarm(directory), [], recordedVersions).map(({ says }) => says)).toEqual([
+    expect(pendingIdChangeFindings(loadFarm(directory), [], recordedVersions).map(({ message }) => message)).toEqual([
       `ids change for n1 from image hall/${versions.n1} to hall/${versions.n2}: user munge 100 -> 102`,
     ]);
   });

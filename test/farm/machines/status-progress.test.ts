@@ -49,7 +49,7 @@ test('a node that waits for the server is not stuck', () => {
 
 test('tells what a node without criu cannot do', () => {
   const nodes = [true, undefined].map((lacksCriu, index) => ({ name: `n${index}`, stage: 'up', agent: { lacksCriu } }));
-  expect(nodeFindings(nodes as NodeStatus[], 0).map(({ says }) => says)).toEqual([
+  expect(nodeFindings(nodes as NodeStatus[], 0).map(({ message }) => message)).toEqual([
     'n0: criu does not run there, so processes migrate, but self-contained jobs and checkpoints are refused',
   ]);
 });

@@ -12,7 +12,7 @@ const keysFile = '/root/.ssh/authorized_keys';
 const keys = (...names: readonly string[]) => names.map(publicKey);
 const keyLine = (name: string) => `${publicKey(name)}\n`;
 const findings = async (node: ServedNode) =>
-  (await managedFileFindings(loadFarm(node.directory))).map(({ says }) => says);
+  (await managedFileFindings(loadFarm(node.directory))).map(({ message }) => message);
 
 type Deed = (node: ServedNode) => Promise<unknown>;
 const appendOwn: Deed = (node) => node.append(keysFile, keyLine('own'));

@@ -32,7 +32,7 @@ async function afterUpdate(own: Lines, ofImage: Lines = daemon) {
   await node.boot();
   const seen: Record<string, string | undefined> = {};
   for (const path of paths) seen[path] = await node.read(`/${path}`);
-  const warnings = (await managedFileFindings(loadFarm(node.directory))).map(({ says }) => says);
+  const warnings = (await managedFileFindings(loadFarm(node.directory))).map(({ message }) => message);
   return { seen, warnings, conflicts: node.conflicts() };
 }
 

@@ -101,7 +101,7 @@ it('puts layers on the first scratch disk, and otherwise into /tmp', () => {
 it('has doctor say what keeps users from running Podman', () => {
   const farm = farmOf([1000]);
   const warnings = () =>
-    containerFindings(farm, trialOverlay(farm, directory, builtinOverlays)).map(({ says }) => says);
+    containerFindings(farm, trialOverlay(farm, directory, builtinOverlays)).map(({ message }) => message);
   const root = 'images/debian-13/current/root';
   expect(warnings()).toEqual([]);
   put(`${root}/usr/bin/podman`);

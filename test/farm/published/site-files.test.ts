@@ -38,7 +38,7 @@ function site(files: Readonly<Record<string, string>>, ...keys: Parameters<typeo
   return {
     n1: reader(0),
     n9: reader(1),
-    warnings: checks.flatMap((check) => check(farm, overlay)).map(({ says }) => says),
+    warnings: checks.flatMap((check) => check(farm, overlay)).map(({ message }) => message),
   };
 }
 
@@ -131,8 +131,8 @@ it.each([
   const files = Object.fromEntries(programs.split(' ').map((path) => [path, '']));
   await makeImage(join(directory, 'images'), { name: 'debian-13', files });
   const farm = parseFarm(rackYaml(profile), directory);
-  const found = deviceFindings(farm, trialOverlay(farm, directory, builtinOverlays)).map(({ says }) => says);
-  const ofPrograms = found.filter((says) => !says.includes('mount.nfs'));
+  const found = deviceFindings(farm, trialOverlay(farm, directory, builtinOverlays)).map(({ message }) => message);
+  const ofPrograms = found.filter((message) => !message.includes('mount.nfs'));
   expect(ofPrograms).toEqual(reason === undefined ? [] : [expect.stringContaining(reason)]);
 });
 

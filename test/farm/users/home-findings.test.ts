@@ -12,7 +12,7 @@ function findings(lines: string, prepare = (_directory: string) => {}): readonly
   onTestFinished(() => rmSync(directory, { recursive: true }));
   prepare(directory);
   const text = `name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\nusers: { ann: { uid: 1001 } }\n${lines}\n`;
-  return homeFindings(parseFarm(text, directory)).map(({ state, says, remedy }) => `${state} ${says}; ${remedy}`);
+  return homeFindings(parseFarm(text, directory)).map(({ state, message, hint }) => `${state} ${message}; ${hint}`);
 }
 
 const mount = 'mounts: { /home: "10.11.0.250:/home" }';

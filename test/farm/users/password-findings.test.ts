@@ -26,23 +26,23 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true }));
 
-function remedies(text: string): readonly (string | undefined)[] {
+function hints(text: string): readonly (string | undefined)[] {
   const farm = parseFarm(`${head}${text}`, directory);
   const findings = passwordFindings(farm, trialOverlay(farm, directory, builtinOverlays).files);
-  return findings.map(({ remedy }) => remedy?.split('with: ')[1]);
+  return findings.map(({ hint }) => hint?.split('with: ')[1]);
 }
 
 it("names the line that an overlay of Debian's file lacks, only where logins depend on it", async () => {
   await makeImage(join(directory, 'images'), { name: 'own', files: debian });
-  expect([sealed, first].map(remedies)).toEqual([[], []]);
+  expect([sealed, first].map(hints)).toEqual([[], []]);
   const own = join(directory, 'overlays/root/etc/pam.d/common-auth');
   writeFileSync(own, 'auth required pam_unix.so\n');
-  expect([plain, sealed].map(remedies)).toEqual([[], ['auth include farm-auth']]);
+  expect([plain, sealed].map(hints)).toEqual([[], ['auth include farm-auth']]);
   writeFileSync(own, 'auth include farm-auth\nauth required pam_unix.so\n');
-  expect(remedies(sealed)).toEqual([]);
+  expect(hints(sealed)).toEqual([]);
 });
 
 it('names both lines for an image with other PAM files', async () => {
   await makeImage(join(directory, 'images'), { name: 'own', files: { 'etc/pam.d/other': '' } });
-  expect(remedies(first)).toEqual(['auth include farm-auth', 'password include farm-password']);
+  expect(hints(first)).toEqual(['auth include farm-auth', 'password include farm-password']);
 });

@@ -32,7 +32,7 @@ const healthy: HaFacts = {
 
 function problems(change: Partial<HaFacts>): string {
   return haFindings({ ...healthy, ...change })
-    .flatMap(({ state, check, says }) => (state === 'ok' ? [] : `${state} ${check}: ${says}`))
+    .flatMap(({ state, check, message }) => (state === 'ok' ? [] : `${state} ${check}: ${message}`))
     .join('\n');
 }
 

@@ -16,7 +16,7 @@ function table(name: string, chains: Readonly<Record<string, readonly string[]>>
 }
 
 function hints(nftables: string, legacy = ''): readonly string[] {
-  return networks.flatMap((network) => forwardBlockers({ nftables, legacy }, network)).map(({ remedy }) => remedy);
+  return networks.flatMap((network) => forwardBlockers({ nftables, legacy }, network)).map(({ hint }) => hint);
 }
 
 it.each([

@@ -28,7 +28,7 @@ afterEach(() => rmSync(directory, { recursive: true }));
 
 function findings(lines: string, host: Partial<Host> = {}, serving = true): readonly string[] {
   const farm = parseFarm(`${plain}\n${lines}\n`, directory);
-  return nfsdFindings(farm, serving, { ...fit, ...host }).map(({ state, says }) => `${state}: ${says}`);
+  return nfsdFindings(farm, serving, { ...fit, ...host }).map(({ state, message }) => `${state}: ${message}`);
 }
 
 it('a farm without nfsd gets no finding, and its machine is not examined', () => {

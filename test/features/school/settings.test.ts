@@ -62,14 +62,14 @@ it('the doctor names what the images lack, and a room without teachers', () => {
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const programs = join(directory, 'images/debian-13/current/root/usr/sbin');
   mkdirSync(programs, { recursive: true });
-  const says = (lines: string): readonly string[] =>
-    doctor({ farm: farmWith(lines, directory) }).map((one) => one.says);
-  expect(says('')).toEqual([]);
-  expect(says('printer: ipp://10.11.0.5/ipp/print')).toEqual([
+  const message = (lines: string): readonly string[] =>
+    doctor({ farm: farmWith(lines, directory) }).map((one) => one.message);
+  expect(message('')).toEqual([]);
+  expect(message('printer: ipp://10.11.0.5/ipp/print')).toEqual([
     '`printer` is set in farm.yaml, but no image of the nodes has /usr/sbin/cupsd',
   ]);
   writeFileSync(join(programs, 'cupsd'), '');
-  expect(says('printer: ipp://10.11.0.5/ipp/print\nveyon: true')).toEqual([
+  expect(message('printer: ipp://10.11.0.5/ipp/print\nveyon: true')).toEqual([
     '`veyon` is set in farm.yaml, but no image of the nodes has /usr/bin/veyon-master',
     'nobody teaches a class, so nobody can see the screens',
   ]);

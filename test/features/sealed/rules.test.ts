@@ -55,11 +55,11 @@ describe('farm doctor', () => {
     ];
     const facts = { missingPackages: ['wireguard-tools'], oldImages: ['classroom'], status: { nodes } };
     expect(sealFindings(farmWith('sealed: true\nunknown: register'), facts)).toMatchObject([
-      { state: 'bad', remedy: 'apt-get install wireguard-tools' },
-      { state: 'bad', remedy: 'farm image build classroom' },
-      { state: 'warn', says: expect.stringContaining('unknown: register') },
-      { state: 'warn', says: expect.stringMatching(/^n1: the PC has no TPM/) },
-      { state: 'warn', says: expect.stringMatching(/^n\[1-2\]: Secure Boot is off/) },
+      { state: 'bad', hint: 'apt-get install wireguard-tools' },
+      { state: 'bad', hint: 'farm image build classroom' },
+      { state: 'warn', message: expect.stringContaining('unknown: register') },
+      { state: 'warn', message: expect.stringMatching(/^n1: the PC has no TPM/) },
+      { state: 'warn', message: expect.stringMatching(/^n\[1-2\]: Secure Boot is off/) },
     ]);
   });
 });

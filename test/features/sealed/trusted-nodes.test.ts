@@ -44,7 +44,7 @@ it.each([
 describe('farm doctor', () => {
   const said = (value: string | undefined, status: object = {}, sealed = true) =>
     trustFindings(farmWith(value, sealed), [{ name: 'n2', id: 2, ...status } as NodeStatus])
-      .map(({ state, says }) => `${state}: ${says}`)
+      .map(({ state, message }) => `${state}: ${message}`)
       .join('\n');
 
   it('says where programs migrate', () => {

@@ -177,7 +177,7 @@ it.each([
 });
 
 it("the doctor names Slurm's ports if the farm has both a queue and a firewall", () => {
-  expect(batchFirewallFindings(farmWith('batch: slurm'), ['policy drop'])[0]?.remedy).toContain(
+  expect(batchFirewallFindings(farmWith('batch: slurm'), ['policy drop'])[0]?.hint).toContain(
     '6817/tcp 60001-63000/tcp, and add SrunPortRange',
   );
   expect(batchFirewallFindings(farmWith('batch: slurm'), [])).toEqual([]);

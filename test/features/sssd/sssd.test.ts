@@ -36,5 +36,5 @@ it.each([
   mkdirSync(sssdDirectory(directory), { recursive: true });
   writeFileSync(path, `[sssd]\nservices = ${services}\n`);
   chmodSync(path, mode);
-  expect(doctor({ farm: farmWith(lines, directory) })[0]?.says ?? '').toMatch(message);
+  expect(doctor({ farm: farmWith(lines, directory) })[0]?.message ?? '').toMatch(message);
 });

@@ -55,11 +55,11 @@ it.each([
   [{}, 'warn', 'no copy of the farm yet'],
   [{ host: undefined }, 'warn', 'no standby since it was taken over'],
   [{ copyTime: 50 * minute, otherVersion: '9.9.9' }, 'warn', '9.9.9'],
-])('the doctor finds a standby with %j %s', (standby, state, says) => {
+])('the doctor finds a standby with %j %s', (standby, state, message) => {
   const farm = newDirectory();
   expect(standbyFinding(farm, 60 * minute)).toBeUndefined();
   standbyFile(farm).write({ host: 'two', directory: '/srv/lab', addresses: [], ...standby });
-  expect(standbyFinding(farm, 60 * minute)).toMatchObject({ state, says: expect.stringContaining(says) });
+  expect(standbyFinding(farm, 60 * minute)).toMatchObject({ state, message: expect.stringContaining(message) });
 });
 
 describe('a machine that is asked to be the standby', () => {

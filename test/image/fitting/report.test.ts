@@ -7,9 +7,9 @@ import { debian, type Files, rocky8, rocky9, runtime, slurmIn, suse, viewOf } fr
 async function obstacles(files: Files, more: Partial<ReportedImage> = {}): Promise<readonly string[]> {
   const image = { name: 'own', release: '6.12.1', config: undefined, secureBoot: 'copied', ...more } as const;
   const rows = reportOn({ ...image, root: await viewOf(files) });
-  expect(rows.filter(({ works, remedy }) => (works === 'yes') !== (remedy === undefined))).toEqual([]);
-  return rows.flatMap(({ subject, works, detail, remedy }) =>
-    works === 'yes' ? [] : `${subject}, ${works}: ${detail}; ${remedy}`,
+  expect(rows.filter(({ works, hint }) => (works === 'yes') !== (hint === undefined))).toEqual([]);
+  return rows.flatMap(({ subject, works, detail, hint }) =>
+    works === 'yes' ? [] : `${subject}, ${works}: ${detail}; ${hint}`,
   );
 }
 
@@ -51,10 +51,10 @@ it('EL8 gets the cause of all that it lacks', async () => {
   ]);
 });
 
-it("remedies name the root's own package manager", async () => {
-  const remedyIn = async (files: Files) =>
+it("hints name the root's own package manager", async () => {
+  const hintIn = async (files: Files) =>
     (await obstacles({ ...files, 'usr/sbin/mount.nfs': undefined })).find((row) => row.startsWith('shared'));
-  expect(await remedyIn(debian)).toMatch(/-- sh -c 'apt-get update && apt-get install -y nfs-common'$/);
-  expect(await remedyIn(suse)).toMatch(/-- zypper install -y nfs-client$/);
-  expect(await remedyIn({})).toMatch(/install the equivalent of these Debian packages: nfs-common$/);
+  expect(await hintIn(debian)).toMatch(/-- sh -c 'apt-get update && apt-get install -y nfs-common'$/);
+  expect(await hintIn(suse)).toMatch(/-- zypper install -y nfs-client$/);
+  expect(await hintIn({})).toMatch(/install the equivalent of these Debian packages: nfs-common$/);
 });

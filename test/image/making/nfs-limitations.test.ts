@@ -20,9 +20,9 @@ const attributes = new Map([
 it('programs with capabilities are reported with a hint', () => {
   expect(findNfsLimitations('rocky', programsWithCapabilities(attributes, []))).toEqual([
     {
-      says: 'with `root: nfs` these programs lose their capabilities, and may work for root only: /usr/bin/arping /usr/bin/ping',
-      remedy:
-        '`root: ram` keeps them; or let a program run as root: farm image exec rocky -- chmod u+s /usr/bin/arping',
+      message:
+        'with `root: nfs` these programs lose their capabilities, and may work for root only: /usr/bin/arping /usr/bin/ping',
+      hint: '`root: ram` keeps them; or let a program run as root: farm image exec rocky -- chmod u+s /usr/bin/arping',
     },
   ]);
   expect(findNfsLimitations('rocky', [])).toEqual([]);

@@ -62,8 +62,8 @@ function takenWarning({ address, node, interface: name }: Holding, { role, isFil
     : `move the interface's \`range\`, or run: farm node set ${node.name} interfaces.${name}.address=ADDRESS/PREFIX`;
   const host = isBoot ? node.name : `${node.name}-${name}`;
   return {
-    says: `${node.name} gets ${address}${isBoot ? '' : ` on its interface ${name}`}, which is also the address of ${role}`,
-    remedy: isFileServer ? `if ${node.name} is that server, write ${host} in \`mounts\`; otherwise ${move}` : move,
+    message: `${node.name} gets ${address}${isBoot ? '' : ` on its interface ${name}`}, which is also the address of ${role}`,
+    hint: isFileServer ? `if ${node.name} is that server, write ${host} in \`mounts\`; otherwise ${move}` : move,
   };
 }
 
@@ -83,8 +83,8 @@ function poolWarnings(
         .map((each) => ({ address: each.address, role: `the interface ${each.interface} of ${each.node.name}` })),
     ];
     return roles.map(({ address, role }) => ({
-      says: `\`dynamic\` of network ${name} may lease ${address}, which is also the address of ${role}`,
-      remedy: 'change `dynamic`, so that it leaves out this address',
+      message: `\`dynamic\` of network ${name} may lease ${address}, which is also the address of ${role}`,
+      hint: 'change `dynamic`, so that it leaves out this address',
     }));
   });
 }
@@ -101,8 +101,8 @@ function bmcWarnings({ nodes }: Farm): readonly ConfigWarning[] {
   return [...users]
     .filter(([, names]) => names.length > 1)
     .map(([bmc, names]) => ({
-      says: `${foldNames(names)} have the same BMC, ${bmc}, so farm power would switch one machine for all of them`,
-      remedy: 'give each node its own `address` under `power`, or its own port or Redfish `system`',
+      message: `${foldNames(names)} have the same BMC, ${bmc}, so farm power would switch one machine for all of them`,
+      hint: 'give each node its own `address` under `power`, or its own port or Redfish `system`',
     }));
 }
 
@@ -122,7 +122,7 @@ function shortened(warnings: readonly ConfigWarning[]): readonly ConfigWarning[]
     .slice(0, maxWarningsOfOneKind)
     .map((warning, index) =>
       more > 0 && index === maxWarningsOfOneKind - 1
-        ? { ...warning, says: `${warning.says} (and ${more} more like this)` }
+        ? { ...warning, message: `${warning.message} (and ${more} more like this)` }
         : warning,
     );
 }

@@ -20,8 +20,8 @@ export function diskNameWarnings(
   const devices = [...new Set(uses.map(([, device]) => device))].sort().join(', ');
   return [
     {
-      says: `disks of ${nodes}: ${devices} can be another disk at each boot, so farm may set up a blank disk that you did not mean`,
-      remedy: 'name each disk as in /dev/disk/by-path or by-id on the node (docs/nodes/storage.md)',
+      message: `disks of ${nodes}: ${devices} can be another disk at each boot, so farm may set up a blank disk that you did not mean`,
+      hint: 'name each disk as in /dev/disk/by-path or by-id on the node (docs/nodes/storage.md)',
     },
   ];
 }

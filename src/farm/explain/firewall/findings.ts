@@ -39,13 +39,13 @@ export function firewallFindings(farm: Farm, tables: readonly FilterTable[]): re
         {
           check,
           state: 'warn',
-          says: `${editor.name} blocks ${[...what, ...(hasTunnel ? ['the traffic through the tunnels'] : [])].join(', and ')}`,
-          remedy: editor.hint(unique([...rules, ...(hasTunnel ? [editor.allowAll(tunnel.nicPrefix)] : [])]).join('; ')),
+          message: `${editor.name} blocks ${[...what, ...(hasTunnel ? ['the traffic through the tunnels'] : [])].join(', and ')}`,
+          hint: editor.hint(unique([...rules, ...(hasTunnel ? [editor.allowAll(tunnel.nicPrefix)] : [])]).join('; ')),
         },
       ];
     }),
   );
-  return findings.length > 0 ? findings : [{ check, state: 'ok', says: 'no rule was found that blocks the nodes' }];
+  return findings.length > 0 ? findings : [{ check, state: 'ok', message: 'no rule was found that blocks the nodes' }];
 }
 
 /** Returns the input chains that keep nodes from a TCP port which no rule names. */

@@ -22,7 +22,7 @@ export function debianPackageOf(file: string, suite: string): string | undefined
 }
 
 /** Says how to get `file` into an image. */
-export function firmwareRemedy(
+export function firmwareHint(
   file: string,
   { name, suite, packages }: Pick<ImageManifest, 'name' | 'suite' | 'packages'>,
 ): string {

@@ -7,7 +7,7 @@ import type { Farm } from '../../config/farm.ts';
 import { foldNames } from '../../config/host-range.ts';
 import type { NodeStatus } from '../../machines/status-response.ts';
 import type { Finding } from '../finding.ts';
-import { firmwareRemedy } from './firmware-packages.ts';
+import { firmwareHint } from './firmware-packages.ts';
 
 const nouns = { network: 'network card', graphics: 'graphics card', sound: 'sound card', usb: 'USB controller' };
 
@@ -29,8 +29,8 @@ export function lackingDeviceFindings(farm: Farm, nodes: readonly NodeStatus[]):
   return [...groups.values()].map(({ device, image, isOutdated, names }) => ({
     check: 'drivers',
     state: 'warn',
-    says: `${foldNames([...names])}: ${describe(device)}`,
-    remedy: isOutdated ? 'restart them first, since their image has changed' : remedyFor(device, farm, image),
+    message: `${foldNames([...names])}: ${describe(device)}`,
+    hint: isOutdated ? 'restart them first, since their image has changed' : hintFor(device, farm, image),
   }));
 }
 
@@ -40,11 +40,11 @@ function describe({ kind, id, driver, firmware }: LackingDevice): string {
   return driver === undefined ? `${device} has no driver` : `the driver ${driver} did not accept ${device}`;
 }
 
-function remedyFor({ driver, firmware }: LackingDevice, { directory }: Farm, image: string): string {
+function hintFor({ driver, firmware }: LackingDevice, { directory }: Farm, image: string): string {
   if (firmware !== undefined) {
     const { suite = '', packages = {} } = readManifest(join(imagesDirectory(directory), image, 'current')) ?? {};
-    return firmwareRemedy(firmware, { name: image, suite, packages });
+    return firmwareHint(firmware, { name: image, suite, packages });
   }
-  const remedy = `give image ${image} a newer kernel, or the vendor's driver (docs/images/software.md#drivers)`;
-  return driver === undefined ? remedy : `\`dmesg\` on the node tells why; if the device is too new, ${remedy}`;
+  const hint = `give image ${image} a newer kernel, or the vendor's driver (docs/images/software.md#drivers)`;
+  return driver === undefined ? hint : `\`dmesg\` on the node tells why; if the device is too new, ${hint}`;
 }

@@ -17,11 +17,11 @@ export function moduleOptionFindings(farm: Farm, overlay: readonly OverlayFile[]
       .filter(({ rule }) => rule.path.startsWith('etc/'))
       .map((each) => findingOf(each, node.profile.image));
   });
-  return [...new Map(findings.map((finding) => [finding.says, finding])).values()];
+  return [...new Map(findings.map((finding) => [finding.message, finding])).values()];
 }
 
 function findingOf({ rule: { path, command, module }, why }: IgnoredRule, image: string): Finding {
-  const remedies = {
+  const hints = {
     old: `build or import image ${image} again`,
     command: 'use `options` or `blacklist`, which the initramfs applies',
     argument: `this line cannot go on the kernel command line; put the file into image ${image}`,
@@ -30,7 +30,7 @@ function findingOf({ rule: { path, command, module }, why }: IgnoredRule, image:
   return {
     check: 'drivers',
     state: 'warn',
-    says: `${line} has no effect if the initramfs of image ${image} loads that module`,
-    remedy: remedies[why],
+    message: `${line} has no effect if the initramfs of image ${image} loads that module`,
+    hint: hints[why],
   };
 }

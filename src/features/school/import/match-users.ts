@@ -81,11 +81,11 @@ class Matching {
       const person = this.people.find((each) => each.place === place);
       const user = [...this.unclaimed].find(({ name }) => name === login);
       if (person === undefined || (user === undefined && login !== newPerson)) {
-        const says =
+        const message =
           person === undefined
             ? 'this line of the list has no person'
             : `there is no user ${login}, or --match names that user twice`;
-        throw new FarmError('usage', `${place}: ${says}`, 'correct --match; nothing was changed');
+        throw new FarmError('usage', `${place}: ${message}`, 'correct --match; nothing was changed');
       }
       if (user === undefined || login === newPerson) this.open.delete(person);
       else this.claim(person, user);

@@ -170,12 +170,12 @@ function newEntries(fresh: readonly Person[], taken: TakenAccounts): UsersPlan['
 function listProblems({ login, fullName, parts, school = {} }: Person): readonly UserProblem[] {
   const problems: UserProblem[] = [];
   if (login === undefined && parts !== undefined && loginStem(parts) === undefined) {
-    const says = fullName === undefined ? 'there is no name' : 'the name has no letters';
-    problems.push({ says, remedy: 'write one, or remove the line' });
+    const message = fullName === undefined ? 'there is no name' : 'the name has no letters';
+    problems.push({ message, hint: 'write one, or remove the line' });
   }
   const { schoolId, className, alsoIn = [], teaches = [] } = school;
   if ([schoolId, className, ...alsoIn, ...teaches].some((label) => label !== undefined && !labelPattern.test(label)))
-    problems.push({ says: 'the id or class cannot be used', remedy: 'write at most 128 characters' });
+    problems.push({ message: 'the id or class cannot be used', hint: 'write at most 128 characters' });
   return problems;
 }
 

@@ -144,8 +144,8 @@ class ClassListReader {
     const [first] = unread;
     if (first !== undefined) {
       const more = unread.length > 1 ? `, nor are ${unread.length - 1} more` : '';
-      const says = `"${this.label(first, column)}" is not a date such as 2014-05-31, and is not imported${more}`;
-      this.notes.push(`${this.source}:${first.line}: ${says}`);
+      const message = `"${this.label(first, column)}" is not a date such as 2014-05-31, and is not imported${more}`;
+      this.notes.push(`${this.source}:${first.line}: ${message}`);
     }
     if (ambiguous === undefined) return days;
     // A wrong date of birth leads to a question at worst, but a wrong exit date would lock an account.
@@ -211,8 +211,8 @@ class ClassListReader {
 }
 
 const tooWide = {
-  says: 'the line has more cells than the heading',
-  remedy: 'put a cell with a comma or semicolon in quotes',
+  message: 'the line has more cells than the heading',
+  hint: 'put a cell with a comma or semicolon in quotes',
 };
 
 /** In a column of groups, `7a` is the class: a group's name cannot begin with a digit. */

@@ -68,11 +68,11 @@ function entriesOf(
 function lineProblem(name: string | undefined, mark: string | undefined, value: string): UserProblem | undefined {
   if (name === undefined)
     return {
-      says: 'the line is not an attribute with a value',
-      remedy: 'write it as name: value, or begin it with a blank if it continues the line above',
+      message: 'the line is not an attribute with a value',
+      hint: 'write it as name: value, or begin it with a blank if it continues the line above',
     };
   return mark === ':' && !/^[A-Za-z0-9+/]*={0,2}\s*$/.test(value)
-    ? { says: `the value of ${name} is not base64`, remedy: 'write one colon before plain text' }
+    ? { message: `the value of ${name} is not base64`, hint: 'write one colon before plain text' }
     : undefined;
 }
 

@@ -61,7 +61,7 @@ function records({
 function damaged(place: string, count: number, wanted: string): Person {
   return {
     place,
-    faults: [{ says: `the line has ${count} fields between colons, not ${wanted}`, remedy: 'correct or remove it' }],
+    faults: [{ message: `the line has ${count} fields between colons, not ${wanted}`, hint: 'correct or remove it' }],
   };
 }
 

@@ -159,8 +159,8 @@ async function showStatus(command: Command): Promise<void> {
   }
   const finding = standbyFinding(store.farm, Date.now());
   const host = finding?.state === 'bad' ? undefined : standbyFile(store.farm).read()?.host;
-  console.log(`${host === undefined ? '' : `${host}: `}${finding?.says ?? 'this farm has no standby'}`);
-  if (finding?.remedy !== undefined) console.log(`  ${finding.remedy}`);
+  console.log(`${host === undefined ? '' : `${host}: `}${finding?.message ?? 'this farm has no standby'}`);
+  if (finding?.hint !== undefined) console.log(`  ${finding.hint}`);
   if (finding?.state !== 'ok') process.exitCode = 1;
 }
 
