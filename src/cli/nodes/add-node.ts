@@ -4,6 +4,7 @@ import { setTimeout } from 'node:timers/promises';
 import { Command } from 'commander';
 import { type Ipv4, mac, parseMac } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
+import { shortMacWarnings } from '../../farm/config/assumptions.ts';
 import { identityFromMacs } from '../../farm/config/farm.ts';
 import { addNodes } from '../../farm/edit/add-nodes.ts';
 import type { NewNode } from '../../farm/edit/node-allocator.ts';
@@ -18,6 +19,7 @@ import {
   numberArgument,
   uuidArgument,
 } from '../options.ts';
+import { printWarnings } from '../print-warnings.ts';
 import { printAdded } from './added-nodes.ts';
 import { printDryRun } from './edit-warnings.ts';
 
@@ -67,6 +69,7 @@ export function addNodeCommand(): Command {
       const edited = await addNodes(directory, newNodes(macs, options), options.dryRun === true);
       if (options.dryRun === true) printDryRun(edited);
       else printAdded(directory, edited);
+      printWarnings(shortMacWarnings(macs.flatMap((text) => text.split(','))));
     });
 }
 

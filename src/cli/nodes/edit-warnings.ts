@@ -1,8 +1,9 @@
-// Warns about what an edit of nodes has made wrong: colliding addresses, unknown file servers, disks and overlays.
+// Warns about what an edit of nodes has made wrong: colliding addresses, unknown file servers, disks, sizes and
+// overlays.
 import { addressWarnings } from '../../farm/config/addresses/collisions.ts';
-import type { ConfigWarning } from '../../farm/config/config-warning.ts';
+import { assumptionWarnings } from '../../farm/config/assumptions.ts';
 import { diskNameWarnings } from '../../farm/config/devices/disk-names.ts';
-import type { Farm } from '../../farm/config/farm.ts';
+import type { ConfigWarning, Farm } from '../../farm/config/farm.ts';
 import type { EditedFarm } from '../../farm/edit/edit-config.ts';
 import { trialOverlay } from '../../farm/published/farm-overlay.ts';
 import { unresolvedMounts } from '../../farm/published/unresolved-mounts.ts';
@@ -13,27 +14,24 @@ import { printWarnings } from '../print-warnings.ts';
 
 /** Only overlay errors change the exit status. */
 export function warnOfEdit(directory: string, edited: EditedFarm): void {
-  warnOfAddresses(edited);
-  warnOfDiskNames(edited);
+  printNewWarnings(edited);
   warnOfOverlayErrors(directory, edited);
 }
 
 export function printDryRun(edited: EditedFarm): void {
   printConfigDiff(edited);
-  warnOfAddresses(edited);
-  warnOfDiskNames(edited);
+  printNewWarnings(edited);
 }
 
 /** Problems that are older than the edit are left to `farm doctor`. */
-function warnOfAddresses({ farm, previous }: EditedFarm): void {
-  const warnings = [...addressWarnings(farm, previous), ...nameWarnings(farm)];
-  if (warnings.length === 0) return;
-  const known = new Set([...addressWarnings(previous), ...nameWarnings(previous)].map(({ message }) => message));
-  printWarnings(warnings.filter(({ message }) => !known.has(message)));
-}
-
-function warnOfDiskNames({ farm, previous }: EditedFarm): void {
-  printWarnings(diskNameWarnings(farm, previous));
+function printNewWarnings({ farm, previous }: EditedFarm): void {
+  const warnings = [...addressWarnings(farm, previous), ...nameWarnings(farm), ...assumptionWarnings(farm)];
+  const older =
+    warnings.length === 0
+      ? []
+      : [...addressWarnings(previous), ...nameWarnings(previous), ...assumptionWarnings(previous)];
+  const known = new Set(older.map(({ message }) => message));
+  printWarnings([...warnings.filter(({ message }) => !known.has(message)), ...diskNameWarnings(farm, previous)]);
 }
 
 function nameWarnings(farm: Farm): readonly ConfigWarning[] {

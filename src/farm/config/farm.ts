@@ -217,6 +217,14 @@ export interface Farm {
   readonly profiles: readonly Profile[];
   /** Nodes, sorted by id. */
   readonly nodes: readonly Node[];
+  /** Warnings about the spelling of MAC addresses, which `nodes` no longer shows. */
+  readonly shortMacs?: readonly ConfigWarning[];
+}
+
+/** A warning about a valid farm.yaml, for commands, the log and `farm doctor`. */
+export interface ConfigWarning {
+  readonly message: string;
+  readonly hint: string;
 }
 
 /** A host name without a domain: a label of RFC 1123 2.1. */

@@ -4,6 +4,7 @@ import { resolve } from 'node:path';
 import { networkAddress } from '../../base/addresses.ts';
 import { describeZodIssue, toValidationIssues, type ValidationIssue } from '../../base/validation-errors.ts';
 import type { Checked } from '../../base/yaml/file.ts';
+import { shortMacWarnings } from './assumptions.ts';
 import {
   farmPolicyErrors,
   linkErrors,
@@ -102,12 +103,19 @@ export function validateFarm(
     networks,
     profiles,
     nodes,
+    shortMacs: shortMacWarnings(writtenMacs(value)),
   };
   // The farm has all its fields only when every feature has added its own.
   const farm = core as Farm;
   for (const feature of featureSettings()) Object.assign(farm, feature.toFarm?.(data, farm));
   errors.push(...featureSettings().flatMap((feature) => feature.check?.(data, farm) ?? []));
   return errors.length > 0 ? { issues: errors } : { data: farm };
+}
+
+/** Returns the nodes' MAC addresses as they are written. `value` has passed the schema. */
+function writtenMacs(value: unknown): readonly string[] {
+  const { nodes } = value as { nodes?: Record<string, { mac?: string | string[] } | null> | null };
+  return Object.values(nodes ?? {}).flatMap((node) => node?.mac ?? []);
 }
 
 const mainMaps = [

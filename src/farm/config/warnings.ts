@@ -3,9 +3,9 @@
 import { FarmError } from '../../base/errors.ts';
 import { type BootPlan, isIpxeSyntax, kernelCommandLine } from '../../boot/plan.ts';
 import { addressWarnings } from './addresses/collisions.ts';
-import type { ConfigWarning } from './config-warning.ts';
+import { assumptionWarnings } from './assumptions.ts';
 import { diskNameWarnings } from './devices/disk-names.ts';
-import type { Farm, Node } from './farm.ts';
+import type { ConfigWarning, Farm, Node } from './farm.ts';
 
 /** The selector for all nodes. */
 export const everyNode = 'all';
@@ -25,6 +25,7 @@ export function configWarnings(farm: Farm): readonly ConfigWarning[] {
     ...ignoredArgumentWarnings(farm),
     ...addressWarnings(farm),
     ...diskNameWarnings(farm),
+    ...assumptionWarnings(farm),
   ];
 }
 

@@ -1,6 +1,7 @@
 // Import results, and value parsers shared by several formats.
 import { type Ipv4, type Mac, mac, parseIpv4, parseMac } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
+import { shortMacWarnings } from '../config/assumptions.ts';
 import { hostLabelPattern, identityFromMacs } from '../config/farm.ts';
 import type { NewNode } from '../edit/node-allocator.ts';
 import type { Refusal } from '../edit/refusal.ts';
@@ -34,7 +35,9 @@ export class MachineList implements Imported {
     const machine = read((text, readText) => {
       if (text === undefined) return undefined;
       try {
-        return readText(text);
+        const value = readText(text);
+        this.noteShortMacs(place, text, value);
+        return value;
       } catch (error) {
         if (!(error instanceof FarmError)) throw error;
         reasons.push(error);
@@ -61,6 +64,12 @@ export class MachineList implements Imported {
       `${place}: the name ${text}, which is not a host name; ${made === '' ? 'farm chooses one' : `the machine is called ${made}`}`,
     );
     return made === '' ? undefined : made;
+  }
+
+  private noteShortMacs(place: string, text: string, value: unknown): void {
+    // Client ids and relay ports are bytes in the same notation, but of any length.
+    if (typeof value !== 'string' && !Array.isArray(value)) return;
+    for (const { message } of shortMacWarnings(splitMacCell(text))) this.notes.push(`${place}: ${message}`);
   }
 
   private take(

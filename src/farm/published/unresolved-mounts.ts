@@ -2,8 +2,7 @@
 import { parseIpv4 } from '../../base/addresses.ts';
 import type { OverlayFile } from '../../tree/graft.ts';
 import { mountServers } from '../config/addresses/mount-servers.ts';
-import type { ConfigWarning } from '../config/config-warning.ts';
-import type { Farm } from '../config/farm.ts';
+import type { ConfigWarning, Farm } from '../config/farm.ts';
 import { foldNames } from '../config/host-range.ts';
 
 /** `overlay` returns the rendered files, and is called only if a mount has a name. */

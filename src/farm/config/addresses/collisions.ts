@@ -1,9 +1,8 @@
 // Finds addresses that farm gives out although farm.yaml expects another machine there, and BMCs that nodes share.
 import type { Ipv4 } from '../../../base/addresses.ts';
 import type { Power } from '../../../power/setting.ts';
-import type { ConfigWarning } from '../config-warning.ts';
 import { bootInterface, interfaceAddress } from '../devices/interfaces.ts';
-import { type Farm, inRange, type Node } from '../farm.ts';
+import { type ConfigWarning, type Farm, inRange, type Node } from '../farm.ts';
 import { foldNames } from '../host-range.ts';
 import { mountServers } from './mount-servers.ts';
 import { type Neighbour, namedAddresses } from './named-addresses.ts';

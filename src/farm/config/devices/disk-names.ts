@@ -1,6 +1,5 @@
 // Warns about `disks` whose device has a name that the kernel gives in the order of discovery.
-import type { ConfigWarning } from '../config-warning.ts';
-import type { Farm } from '../farm.ts';
+import type { ConfigWarning, Farm } from '../farm.ts';
 import { foldNames } from '../host-range.ts';
 
 /** `farm-disk` has the same rule. */
