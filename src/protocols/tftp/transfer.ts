@@ -148,14 +148,19 @@ function onAck(before: Transfer, wire: number, now: number): TransferStep {
       : { state, effects: [] };
   }
   if (block === blockCount(state.settings)) return end({ ...state, acked: block }, { kind: 'done', confirmed: true });
-  // EDK2 acknowledges every duplicate block while the rest are still in flight. Resending now would double all
-  // remaining traffic, so wait for the timer.
-  if (block < state.sent && state.out === 'guess') {
+  // Clients acknowledge duplicate blocks while the rest are still in flight. Resending now would cause more duplicates
+  // and multiply all remaining traffic, so wait for the timer.
+  if (block < state.sent && mayAnswerDuplicate(state, block)) {
     const updated = { ...state, acked: block, waited: 0, roundTrip: roundTripAfter(state, block, now) };
     return { state: updated, effects: [timer(updated)] };
   }
   // A partial ACK means that the next block was lost and later ones were discarded (RFC 7440 4).
   return sendWindow(state, block, roundTripAfter(state, block, now), now);
+}
+
+/** True if the latest packets may have repeated blocks that the client had. A probe asks for this very ACK. */
+function mayAnswerDuplicate({ out, repairedTo }: Transfer, block: number): boolean {
+  return out === 'guess' || (out === 'flight' && block <= repairedTo);
 }
 
 /** True at the first rollover in lock step, when it is unknown whether the client expects 0 or 1. */

@@ -400,16 +400,20 @@ describe('on a lossy network', () => {
     );
   });
 
-  it('duplicate packets are not amplified', () => {
-    for (const windowsize of [1, 8]) {
-      const agreed = negotiated(512 * 1000, { windowsize });
+  it.each([
+    [1, 1, 1002],
+    [8, 1, 2000],
+    [8, 0.002, 1050],
+  ])('duplicate packets are not amplified, with a window of %i and a share of %d', (windowsize, duplicates, most) => {
+    const agreed = negotiated(512 * 1000, { windowsize });
+    for (const talkative of [false, true]) {
       const result = simulate(
         agreed,
-        { seed: 3, loss: 0, duplicates: 1, delay: 2, jitter: 0 },
-        { talkative: false, timeout: 1000 },
+        { seed: 3, loss: 0, duplicates, delay: 2, jitter: 0 },
+        { talkative, timeout: 1000 },
       );
       expect(result.outcome.kind).toBe('done');
-      if (windowsize === 1) expect(result.sent).toBe(1002);
+      expect(result.sent).toBeLessThanOrEqual(most);
     }
   });
 
