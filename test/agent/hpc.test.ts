@@ -184,10 +184,16 @@ describe('writing', () => {
     expect(cluster.text).toBe('1 10.11.0.11 3\n5 10.11.0.15 1\n9 10.11.0.19 1\n');
   });
 
+  test('an empty write succeeds, and changes nothing', async () => {
+    const before = await cat('admin/stay');
+    expect(await echo('', 'admin/stay')).toBe(ok);
+    now += 1000;
+    expect([await cat('admin/stay'), logged]).toEqual([before, []]);
+  });
+
   test.each([
     ['2\n', 'admin/stay', 'hpc.value'],
     ['yes\n', 'admin/stay', 'hpc.value'],
-    ['', 'admin/stay', undefined],
     ['3\n', 'admin/gateways', 'hpc.value'],
     ['-1\n', 'admin/speed', 'hpc.value'],
     ['7\n', 'admin/mospe', 'hpc.value'],
@@ -196,12 +202,11 @@ describe('writing', () => {
     ['1\n', 'admin/bring', 'migration.absent'],
   ])('writing %j to %s fails with EINVAL, and the reason is logged', async (text, path, code) => {
     const before = JSON.stringify(cluster.list) + cluster.text;
-    expect(await echo(text, path)).toBe(code === undefined ? ok : einval);
+    expect(await echo(text, path)).toBe(einval);
     expect(JSON.stringify(cluster.list) + cluster.text).toBe(before);
-    if (code !== undefined)
-      expect(logged).toEqual([
-        ['warn', 'hpc.refused', expect.objectContaining({ file: path, code, reason: expect.any(String) })],
-      ]);
+    expect(logged).toEqual([
+      ['warn', 'hpc.refused', expect.objectContaining({ file: path, code, reason: expect.any(String) })],
+    ]);
     expect(environment.faults).toEqual([]);
   });
 

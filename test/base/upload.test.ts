@@ -150,9 +150,14 @@ describe('the limit', () => {
   });
 
   it('applies per directory', async () => {
-    await (await openUpload(at('one'), 90 * 4096)).commit();
-    const [a, b] = [await openUpload(at('two'), 90 * 4096), await openUpload(at('three'), 90 * 4096)];
-    await Promise.all([a.discard(), b.discard()]);
+    const kept = await openUpload(at('one'));
+    await kept.write(blocks(90));
+    await kept.commit();
+    const open = await openUpload(at('two'), 90 * 4096);
+    for (const full of ['one', 'two'])
+      await expect(openUpload(at(full, { name: 'b' }), 90 * 4096)).rejects.toMatchObject(isFull);
+    expect(await freeBytes(at('three'))).toBe(99 * 4096);
+    await open.discard();
   });
 
   it('also applies to the file count, but a file can always be replaced', async () => {

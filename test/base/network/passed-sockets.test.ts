@@ -33,7 +33,7 @@ describe.runIf(endianness() === 'LE')('the tables of /proc/net', () => {
 
   it('are parsed, skipping closed connections and IPv6', () => {
     const table = head + row('0100007F:0050', 0) + row('00000000000000000000000001000000:0050', 20);
-    expect(boundSockets(() => table).size).toBe(0);
+    expect([...boundSockets(() => table + row('0100007F:0051', 21)).keys()]).toEqual(['21']);
   });
 
   it('never crash the parser', () => {

@@ -162,7 +162,7 @@ describe('HTTPS', () => {
     environment = await startEnvironment({ routes, tls: { certificate, key, port: 0, every: 10 } });
     renameSync(file('next.pem', renewedCertificate), certificate);
     expect(await environment.logged('tls.renewed')).toMatchObject({ subject: 'CN=renewed.farm.lan' });
-    await expect(ask(environment.tlsPort, serverCertificate)).rejects.toThrow();
+    await expect(ask(environment.tlsPort, serverCertificate)).rejects.toThrow(/self.signed certificate/);
     renameSync(file('next.key', otherKey), key);
     expect(await environment.logged('tls.refused')).toMatchObject({ code: 'tls.mismatch' });
     const socket = connectTls({ port: environment.tlsPort, host: '127.0.0.1', rejectUnauthorized: false });

@@ -36,7 +36,7 @@ it("the administrator's new value takes effect, and survives too", async () => {
 
 it('a password that could not be written does not come into force', async () => {
   mkdirSync(join(directory, 'farm.yaml.new'));
-  await expect(change()).rejects.toThrow();
+  await expect(change()).rejects.toThrow('farm.yaml.new');
   expect(save(start).password).toBe(oldHash);
 });
 

@@ -26,7 +26,16 @@ describe('a password', () => {
     expect(makePassword()).toMatch(/^[a-hjkmnp-x2-9]{12}$/);
   });
 
-  it.each(['', 'a\tb', 'a\0', 'ü'.repeat(129)])('%# is refused, because nobody could log in with it', (password) => {
-    expect(passwordProblem(password)).toBeDefined();
+  it.each([
+    ['', 'empty'],
+    ['a\tb', 'cannot be typed'],
+    ['a\0', 'cannot be typed'],
+    ['ü'.repeat(129), 'longer than'],
+  ])('%# is refused, because nobody could log in with it', (password, problem) => {
+    expect(passwordProblem(password)).toContain(problem);
+  });
+
+  it('may have blanks, any letters and 256 bytes', () => {
+    expect(['two words', 'ü'.repeat(128)].map(passwordProblem)).toEqual([undefined, undefined]);
   });
 });

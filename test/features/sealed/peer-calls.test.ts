@@ -166,7 +166,7 @@ describe('/etc/farm/key', () => {
     const done = farm.bootTracker.orders.submit(1, ['block']);
     const answer = await report(farm, own);
     const text = answer?.kind === 'text' ? answer.text : '';
-    expect(() => decodeCommands(text, [commandKey(other)])).toThrow();
+    expect(() => decodeCommands(text, [commandKey(other)])).toThrow('not signed with the key');
     const [{ number = 0 } = {}] = decodeCommands(text, [commandKey(own)]);
     farm.bootTracker.orders.take(1, [{ number, status: 0, out: '', complaint: '' }]);
     expect(await done).toMatchObject({ kind: 'done' });

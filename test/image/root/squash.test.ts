@@ -142,6 +142,6 @@ describe('a packed root', () => {
         onProgress: () => {},
         signal: new AbortController().signal,
       }),
-    ).rejects.toThrow();
+    ).rejects.toThrow('mksquashfs ended with 1');
   });
 });

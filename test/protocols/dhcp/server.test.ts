@@ -227,7 +227,9 @@ describe('a dynamic lease', () => {
     const closed = service.close();
     onDisk?.();
     await closed;
-    await replied;
+    const [bytes] = (await replied) as [Buffer];
+    expect(decodePacket(bytes)).toMatchObject({ yiaddr: dynamic });
+    expect(logged.map(([, event]) => event)).toEqual(['dhcp.ack']);
   });
 });
 

@@ -9,6 +9,7 @@ import { ipv4 } from '../../../src/base/addresses.ts';
 import { NotReady } from '../../../src/base/disk/waiting-call.ts';
 import { silentLog } from '../../../src/base/log.ts';
 import type { Service } from '../../../src/base/service.ts';
+import { writeTestArguments } from '../../../src/protocols/nlm/arguments.ts';
 import { nlmProcedures, nlmProgram, nlmVersions } from '../../../src/protocols/nlm/nlm.ts';
 import { nsmProcedures, nsmProgram, writeStateChange } from '../../../src/protocols/nlm/nsm.ts';
 import { readStatusResult, writeStatusResult } from '../../../src/protocols/nlm/results.ts';
@@ -21,6 +22,7 @@ import {
   readMonitorResult,
   readShareResult,
   readTestResult,
+  writeCancelArguments,
   writeFreeArguments,
   writeLockArguments,
   writeMonitorRequest,
@@ -173,16 +175,34 @@ describe('callbacks', () => {
     expect(readTestResult(await first!.test(server, wide, 1), 4).status).toBe('GRANTED');
   });
 
-  test('each asynchronous call gets its result, and GRANTED is denied', async () => {
+  test('each asynchronous call gets its result', async () => {
     const [node] = nodes;
-    const lock = wantedLock(1);
-    await node!.ask(server, wide, 'UNLOCK_MSG', (writer) => writeUnlockArguments(writer, 4, { cookie, lock }));
-    expect(await node!.results.next()).toEqual({ procedure: 'UNLOCK_RES', status: 'GRANTED', cookie });
-    const args = { cookie, block: false, exclusive: true, lock, reclaim: false, state: 1 };
-    for (const procedure of ['LOCK_MSG'] as const)
-      await node!.ask(server, wide, procedure, (writer) => writeLockArguments(writer, 4, args));
-    expect(await node!.results.next()).toEqual({ procedure: 'LOCK_RES', status: 'GRANTED', cookie });
-    expect(await node!.cancel(server, wide, 1)).toBe('DENIED');
+    const args = { cookie, block: false, exclusive: true, lock: wantedLock(1), reclaim: false, state: 1 };
+    const other = { ...args, lock: wantedLock(2) };
+    const calls = [
+      ['LOCK', writeLockArguments, args, 'GRANTED'],
+      ['TEST', writeTestArguments, other, 'DENIED'],
+      ['LOCK', writeLockArguments, { ...other, block: true }, 'BLOCKED'],
+      ['CANCEL', writeCancelArguments, { ...other, block: true }, 'GRANTED'],
+      ['CANCEL', writeCancelArguments, { ...other, block: true }, 'DENIED'],
+      ['UNLOCK', writeUnlockArguments, args, 'GRANTED'],
+      ['TEST', writeTestArguments, other, 'GRANTED'],
+    ] as const;
+    for (const [name, write, sent, status] of calls) {
+      await node!.ask(server, wide, `${name}_MSG`, (writer) => write(writer, 4, sent));
+      expect(await node!.results.next()).toEqual({ procedure: `${name}_RES`, status, cookie });
+    }
+  });
+
+  test('GRANTED and GRANTED_MSG are denied, since the server waits for no lock', async () => {
+    const [node] = nodes;
+    const grant = (procedure: 'GRANTED' | 'GRANTED_MSG') =>
+      node!.ask(server, wide, procedure, (writer) =>
+        writeTestArguments(writer, 4, { cookie, exclusive: true, lock: wantedLock(1) }),
+      );
+    expect(readStatusResult(await grant('GRANTED'))).toEqual({ cookie, status: 'DENIED' });
+    await grant('GRANTED_MSG');
+    expect(await node!.results.next()).toEqual({ procedure: 'GRANTED_RES', status: 'DENIED', cookie });
   });
 });
 

@@ -184,6 +184,7 @@ describe('the limits', () => {
     socket.send(call(1, 3), service.port, '127.0.0.1');
     while (waiting.length < 1) await new Promise((resolve) => setImmediate(resolve));
     await service.close();
+    await expectFree(service.port);
   });
 
   test('an unprivileged port may call only NULL; other calls get AUTH_TOOWEAK', async () => {
@@ -200,7 +201,11 @@ test('a server can be closed twice, and releases its port', async () => {
   const service = await start();
   await service.close();
   await service.close();
-  const socket = createSocket('udp4').bind(service.port, '127.0.0.1');
-  await once(socket, 'listening');
-  socket.close();
+  await expectFree(service.port);
 });
+
+async function expectFree(port: number): Promise<void> {
+  const socket = createSocket('udp4').bind(port, '127.0.0.1');
+  await expect(once(socket, 'listening')).resolves.toEqual([]);
+  socket.close();
+}

@@ -50,7 +50,7 @@ describe('files below a directory', () => {
     expect(await content(same)).toBe('hello');
     expect(await longest?.read(0, Buffer.alloc(9))).toBe(5);
     await longest?.close();
-    await expect(longest?.read(0, Buffer.alloc(9))).rejects.toThrow();
+    await expect(longest?.read(0, Buffer.alloc(9))).rejects.toThrow('file closed');
     expect(await content(same)).toBe('hello');
     expect(await tftpFileBelow(root, 'sub/file')).not.toBe(file);
   });

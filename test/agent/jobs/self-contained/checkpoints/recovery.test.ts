@@ -266,7 +266,7 @@ describe('farm job restart', () => {
     await checkpointed();
     const returning = homeReturner(3);
     links.of(2).answer('job.discard', () => Promise.resolve(table.remove(first.id)).then(() => ({})));
-    await expect(returning.back(first.id, undefined)).rejects.toThrow();
+    await expect(returning.back(first.id, undefined)).rejects.toThrow('has ended');
     expect(readdirSync(directory)).not.toContain(first.id);
     expect(environment.running.size).toBe(0);
   });
