@@ -3,7 +3,7 @@
 // nfs-ganesha, nfs-ganesha-vfs, rpcbind and iproute2.
 //   [--rounds 5] [--only mfs,ganesha] [--flags FLAGS] [--profile DIRECTORY] [--smoke]; --smoke is one round with fewer files
 // --lab counts the calls of `ls -l` on emulated nodes instead.
-import { execFile, execFileSync, spawn, spawnSync } from 'node:child_process';
+import { execFile, execFileSync, spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,6 +11,7 @@ import { promisify } from 'node:util';
 import { flag, listOf, number, oneOf, readOptions } from '../../scripts/options.mjs';
 import { networkCommands, startGanesha } from '../nfs/servers.mjs';
 import { bundle } from '../support/bundle.mjs';
+import { inOwnNamespaces } from '../support/namespaces.mjs';
 import { within } from '../support/smoke.mjs';
 
 const { values: options } = readOptions(import.meta.url, {
@@ -27,23 +28,7 @@ const roundTimeoutSeconds = 180;
 if (options.lab) {
   const { bench } = /** @type {typeof import('./lab.ts')} */ (await import(await bundle('mfs/lab')));
   await within(1200, 'the lab', bench());
-} else if (process.env['FARM_BENCH_INSIDE'] === undefined) {
-  const inside = [
-    '--net',
-    '--mount',
-    '--pid',
-    '--fork',
-    '--mount-proc',
-    '--kill-child',
-    process.execPath,
-    ...process.argv.slice(1),
-  ];
-  const { status } = spawnSync('unshare', inside, {
-    stdio: 'inherit',
-    env: { ...process.env, FARM_BENCH_INSIDE: '1' },
-  });
-  process.exitCode = status ?? 2;
-} else await compare();
+} else await inOwnNamespaces(compare);
 
 async function compare() {
   const folder = mkdtempSync(join(tmpdir(), 'farm-mfs-bench-'));

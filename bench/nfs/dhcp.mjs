@@ -5,7 +5,7 @@
 // Usage: node bench/nfs/dhcp.mjs --images .farm/images
 // --farm PROGRAM: another version's bin/farm, for comparison
 // --smoke: a short run that fails if there are no replies; uses a small image unless --images is given
-import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { appendFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -15,6 +15,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { flag, number, readOptions } from '../../scripts/options.mjs';
+import { inOwnNamespaces } from '../support/namespaces.mjs';
 import { within } from '../support/smoke.mjs';
 import { address, clientAddress, imagesFor, networkCommands, startFarm } from './servers.mjs';
 
@@ -31,20 +32,7 @@ const renewing = nodes;
 const betweenMilliseconds = 5;
 const lostAfterMilliseconds = 1000;
 
-if (process.env['FARM_BENCH_INSIDE'] === undefined) {
-  const inside = [
-    '--net',
-    '--mount',
-    '--pid',
-    '--fork',
-    '--mount-proc',
-    '--kill-child',
-    process.execPath,
-    ...process.argv.slice(1),
-  ];
-  process.exitCode =
-    spawnSync('unshare', inside, { stdio: 'inherit', env: { ...process.env, FARM_BENCH_INSIDE: '1' } }).status ?? 2;
-} else await measure();
+await inOwnNamespaces(measure);
 
 async function measure() {
   const directory = mkdtempSync(join(tmpdir(), 'farm-dhcp-bench-'));

@@ -10,7 +10,7 @@
 // --node PROGRAM       runs the server; default a copy of this Node.js, which shares no pages with other programs
 // --processes N        of farm's NFS service; default its own
 // --smoke              a short run, which fails if a call does; without --images, of a small image
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync, copyFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { get } from 'node:http';
@@ -20,6 +20,7 @@ import { finished } from 'node:stream/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { flag, listOf, number, readOptions } from '../../scripts/options.mjs';
+import { inOwnNamespaces } from '../support/namespaces.mjs';
 import { within } from '../support/smoke.mjs';
 import { hyper, mountPath, nfs, OK, opaque, openClient, resolvePaths, words } from './calls.mjs';
 import { callsOf } from './mixes.mjs';
@@ -51,14 +52,7 @@ const shortBootDivisor = 20;
 const [writeProcedure, createProcedure] = [7, 8];
 const operations = readRecording(fileURLToPath(new URL('boot.txt', import.meta.url)));
 
-if (process.env['FARM_BENCH_INSIDE'] === undefined) {
-  const namespaces = ['--net', '--mount', '--pid', '--fork', '--mount-proc', '--kill-child'];
-  const { status } = spawnSync('unshare', [...namespaces, process.execPath, ...process.argv.slice(1)], {
-    stdio: 'inherit',
-    env: { ...process.env, FARM_BENCH_INSIDE: '1' },
-  });
-  process.exitCode = status ?? 2;
-} else await compare();
+await inOwnNamespaces(compare);
 
 async function compare() {
   const directory = mkdtempSync(join(tmpdir(), 'farm-memory-bench-'));

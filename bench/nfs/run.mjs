@@ -13,13 +13,14 @@
 // --processes N        of farm's NFS service; default its own
 // --keep DIRECTORY     where logs and configuration go, and stay
 // --smoke              a short run of small loads, which fails if a call does; without --images, of a small image
-import { execFile, execFileSync, spawnSync } from 'node:child_process';
+import { execFile, execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readlinkSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { flag, listOf, number, oneOf, readOptions } from '../../scripts/options.mjs';
+import { inOwnNamespaces } from '../support/namespaces.mjs';
 import { startSealedFarm } from './sealed.mjs';
 import { address, clientAddress, imagesFor, networkCommands, startFarm, startGanesha, startUnfs3 } from './servers.mjs';
 
@@ -46,25 +47,7 @@ const clientsMax = 64;
 const graceSeconds = options.smoke ? 30 : 120;
 const load = fileURLToPath(new URL('load.mjs', import.meta.url));
 
-if (process.env['FARM_BENCH_INSIDE'] === undefined) {
-  const inside = [
-    '--net',
-    '--mount',
-    '--pid',
-    '--fork',
-    '--mount-proc',
-    '--kill-child',
-    process.execPath,
-    ...process.argv.slice(1),
-  ];
-  const { status } = spawnSync('unshare', inside, {
-    stdio: 'inherit',
-    env: { ...process.env, FARM_BENCH_INSIDE: '1' },
-  });
-  process.exitCode = status ?? 2;
-} else {
-  await compare();
-}
+await inOwnNamespaces(compare);
 
 async function compare() {
   const directory = options.keep === undefined ? mkdtempSync(join(tmpdir(), 'farm-nfs-bench-')) : resolve(options.keep);

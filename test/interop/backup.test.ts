@@ -26,7 +26,7 @@ import { backupFindings } from '../../src/features/backup/last-backup.ts';
 import { prune } from '../../src/features/backup/prune.ts';
 import { backupsIn, filesOfTag, filesTag, snapshots, stateSnapshotTag } from '../../src/features/backup/repository.ts';
 import { restic } from '../../src/features/backup/restic.ts';
-import { formatMtree } from '../../src/image/formats/mtree.ts';
+import { makeSmallImage } from '../support/small-farm.ts';
 import { bundle, ip, makeSpaces, removeNamespaces } from './namespaces.ts';
 
 const command = fileURLToPath(new URL('../../bin/farm', import.meta.url));
@@ -102,25 +102,7 @@ async function sendToNode(...words: readonly string[]): Promise<unknown> {
 }
 
 function makeFarm(directory: string): void {
-  const image = join(directory, 'images', 'debian-13', version);
-  const common = {
-    mode: 0o755,
-    uid: 0,
-    gid: 0,
-    size: 0,
-    mtime: { seconds: 1_750_000_000, nanoseconds: 0 },
-    target: undefined,
-    device: undefined,
-  };
-  const rest = { ...common, inode: undefined, sha256: undefined };
-  const directories = ['.', 'etc', 'home'].map((path) => ({ ...rest, path, kind: 'directory' as const }));
-  mkdirSync(join(image, 'root', 'etc'), { recursive: true });
-  writeFileSync(join(image, 'root', 'etc', 'issue'), 'image\n');
-  writeFileSync(
-    join(image, 'root.mtree'),
-    formatMtree([...directories, { ...rest, path: 'etc/issue', kind: 'file', size: 6, sha256: 'ab'.repeat(32) }]),
-  );
-  symlinkSync(version, join(directory, 'images', 'debian-13', 'current'));
+  makeSmallImage(directory, version, ['home']);
   mkdirSync(join(directory, 'state'), { mode: 0o700 });
   writeFileSync(join(directory, 'state', 'key'), `${'5a'.repeat(32)}\n`, { mode: 0o600 });
   const lines = [

@@ -2,14 +2,14 @@
 // loopback address per node.
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { formatMtree } from '../../src/image/formats/mtree.ts';
+import { makeSmallImage } from '../support/small-farm.ts';
 
 const top = fileURLToPath(new URL('../..', import.meta.url));
 const command = join(top, 'bin', 'farm');
@@ -117,29 +117,7 @@ const all = { operations: 400, failed: 0, clients: 2 };
 describe.skipIf(lacking !== undefined)(`the NFS processes${lacking === undefined ? '' : ` (${lacking})`}`, () => {
   beforeAll(async () => {
     directory = mkdtempSync(join(tmpdir(), 'farm-processes-'));
-    const image = join(directory, 'images', 'debian-13', version);
-    const common = {
-      mode: 0o755,
-      uid: 0,
-      gid: 0,
-      size: 0,
-      mtime: { seconds: 1_750_000_000, nanoseconds: 0 },
-      target: undefined,
-      device: undefined,
-    };
-    const rest = { ...common, inode: undefined, sha256: undefined };
-    const directories = ['.', 'etc', 'usr', 'usr/lib', 'usr/bin'].map((path) => ({
-      ...rest,
-      path,
-      kind: 'directory' as const,
-    }));
-    mkdirSync(join(image, 'root', 'etc'), { recursive: true });
-    writeFileSync(join(image, 'root', 'etc', 'issue'), 'image\n');
-    writeFileSync(
-      join(image, 'root.mtree'),
-      formatMtree([...directories, { ...rest, path: 'etc/issue', kind: 'file', size: 6, sha256: 'ab'.repeat(32) }]),
-    );
-    symlinkSync(version, join(directory, 'images', 'debian-13', 'current'));
+    makeSmallImage(directory, version, ['usr', 'usr/lib', 'usr/bin']);
     mkdirSync(join(directory, 'state'), { mode: 0o700 });
     writeFileSync(join(directory, 'state', 'key'), `${'5a'.repeat(32)}\n`);
     const nodes = [

@@ -1,0 +1,14 @@
+// Gives a benchmark its own network, mounts and processes, which end with it.
+import { spawnSync } from 'node:child_process';
+
+/** Starts this program again in new namespaces, where `measure` then runs. Needs root. */
+export async function inOwnNamespaces(/** @type {() => Promise<void>} */ measure) {
+  if (process.env['FARM_BENCH_INSIDE'] !== undefined) return measure();
+  const namespaces = ['--net', '--mount', '--pid', '--fork', '--mount-proc', '--kill-child'];
+  const { status, error } = spawnSync('unshare', [...namespaces, process.execPath, ...process.argv.slice(1)], {
+    stdio: 'inherit',
+    env: { ...process.env, FARM_BENCH_INSIDE: '1' },
+  });
+  if (error) throw error;
+  process.exitCode = status ?? 2;
+}
