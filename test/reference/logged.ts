@@ -46,9 +46,10 @@ export function* nodes(): Iterable<ts.Node> {
     yield* below(ts.createSourceFile(path, readFileSync(join(top, 'src', path), 'utf8'), ts.ScriptTarget.Latest, true));
 }
 
-function* below(node: ts.Node): Iterable<ts.Node> {
-  yield node;
-  for (const child of node.getChildren()) yield* below(child);
+function below(node: ts.Node, found: ts.Node[] = []): readonly ts.Node[] {
+  found.push(node);
+  ts.forEachChild(node, (child) => void below(child, found));
+  return found;
 }
 
 export function place(node: ts.Node): string {
