@@ -18,6 +18,7 @@ function copyPython(target: string): void {
   const program = realpathSync('/usr/bin/python3');
   const encodings = `lib/${basename(program)}/encodings`;
   cpSync(program, join(target, 'python3'));
+  cpSync(join(import.meta.dirname, 'mixed-cpus/sines.py'), join(target, 'sines.py'));
   cpSync(join('/usr', encodings), join(target, encodings), { recursive: true });
   cpSync(realpathSync('/usr/lib/x86_64-linux-gnu/libexpat.so.1'), join(target, 'libexpat.so.1'));
 }
@@ -45,11 +46,6 @@ afterAll(() => lab?.down());
 
 /** Exercises and checks glibc's copy, search and math routines. On request, it execs another program. */
 const work = `perl -e 'until (-e "/run/enough") { $s = "ab" x 5000 . "c"; index($s, "c") == 10000 && abs(exp(log(7)) - 7) < 1e-9 or die; exec "sleep", 1000 if -e "/run/next" } print "right\\n"'`;
-const python = `import math, posix
-result = lambda: sum(math.sin(n) * len(str(n)) for n in range(50000))
-first = result()
-while not posix.access("/run/enough", 0): assert result() == first
-print("right")`;
 const begin = (mosrun: string): string =>
   `unset GLIBC_TUNABLES; rm -f /run/enough /run/next; ${mosrun} --self-contained -L ${work} > /run/said 2>&1 & P=$!; sleep 3`;
 const finish = 'sleep 3; touch /run/enough; wait $P; echo $?; cat /run/said';
@@ -134,7 +130,7 @@ describe('a program in a session started after the server learned both CPUs', ()
   test.each([
     ['asks the processor itself', `LD_PRELOAD=libzstd.so.1 ${work}`],
     ["is not the distribution's", `cp /usr/bin/perl /root; /root/${work}`],
-    ['is Python', `${runPython} -c 'exec(${JSON.stringify(python)})'`],
+    ['is Python', `${runPython} /root/python/sines.py`],
   ])('computes on the oldest PC although it %s', async (_, program) => {
     const stay = 'sleep 7; migrate $P n1; sleep 5; cat /hpc/jobs/$P/where';
     expect(await on('n3', `${inSession(program)}; ${stay}; ${finish}`)).toBe('1\n0\nright');

@@ -1,20 +1,8 @@
 // Hashes and checks passwords with the server's crypt(3), which knows every method that a node's does.
 import { randomBytes } from 'node:crypto';
 import { type RunOptions, run } from '../../base/processes.ts';
-
-const checkProgram = /* perl */ `
-  my ($hash, $password) = split /\\n/, do { local $/; <STDIN> }, 2;
-  print +(crypt($password, $hash) // '') eq $hash ? 'right' : 'wrong';
-`;
-
-const hashProgram = /* perl */ `
-  while (<STDIN>) {
-    my ($setting, $hex) = split;
-    my $hash = crypt(pack('H*', $hex), $setting) // '';
-    index($hash, $setting) == 0 or die "crypt(3) of this server cannot make sha512crypt hashes\\n";
-    print "$hash\\n";
-  }
-`;
+import checkProgram from '../../helpers/crypt/check.pl' with { type: 'text' };
+import hashProgram from '../../helpers/crypt/hash.pl' with { type: 'text' };
 
 /** A hash can ask for any number of rounds. */
 const timeoutMs = 10_000;

@@ -1,17 +1,11 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { RecentWork } from '../../../../src/agent/jobs/adoption/recent-work.ts';
 
-/** It echoes each line, for `both` through its second thread. */
-const echo = `
-import concurrent.futures, sys
-pool = concurrent.futures.ThreadPoolExecutor(1)
-for line in sys.stdin:
-    print(pool.submit(str.strip, line).result() if line == "both\\n" else line.strip(), flush=True)`;
-
 test('threads count as active while they take turns, and not while one only sleeps', async () => {
-  const child = spawn('python3', ['-c', echo]);
+  const child = spawn('python3', [join(import.meta.dirname, 'echo.py')]);
   onTestFinished(() => void child.kill());
   const recent = new RecentWork();
   async function isActiveAfter(line: string, usedMs: number): Promise<boolean> {
