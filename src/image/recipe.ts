@@ -204,7 +204,9 @@ export function recipeDocument(path: string): Document {
 /** Resolves the `from` of the recipe at `path`. A recipe that hides a built-in one can still be made from that. */
 function baseOf(from: string, path: string): string {
   const own = ownRecipe(dirname(path), from);
-  return own === undefined || (recipeNames().includes(from) && lineageOf(own).has(resolve(path))) ? from : own;
+  if (own === undefined) return from;
+  const meansBuiltIn = recipeNames().includes(from) && lineageOf(own).has(resolve(path));
+  return meansBuiltIn ? from : own;
 }
 
 /** Returns `path` and the files that it is made from. Whoever loads them reports their errors. */

@@ -44,10 +44,12 @@ export function runPowerCommand<Node extends PowerTarget>(
     const known = seen(node);
     const missing = missingSettings(power);
     const hasBmc = power.kind !== 'wol' && missing === undefined;
-    if (command === 'restart' || (command === 'shutdown' && !hasBmc && known.reports)) {
+    const hasOnlyAgent = !hasBmc && known.reports;
+    if (command === 'restart' || (command === 'shutdown' && hasOnlyAgent)) {
       return { node: node.name, by: 'agent', outcome: await powerByAgent(node, command, known) };
     }
-    if (missing !== undefined && (command === 'status' || (command === 'on' && known.macs.length > 0))) {
+    const worksWithoutBmc = command === 'status' || (command === 'on' && known.macs.length > 0);
+    if (missing !== undefined && worksWithoutBmc) {
       const outcome = await powerByWake(node, command, known).catch(failedOutcome);
       const explained = outcome.kind === 'failed' ? outcome : { ...outcome, detail: `${outcome.detail}; ${missing}` };
       return { node: node.name, by: 'wol', outcome: explained };

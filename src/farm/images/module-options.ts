@@ -94,7 +94,8 @@ export class ModuleOptions {
     for (const rule of rules) {
       const line = busyboxLine(rule);
       // Aliases are in modules.alias, which `skipArgument` leaves alone.
-      if (line !== undefined && builtIn.includes(line) && (keepsBuiltIn || rule.command === 'alias')) continue;
+      const isBuiltIn = line !== undefined && builtIn.includes(line);
+      if (isBuiltIn && (keepsBuiltIn || rule.command === 'alias')) continue;
       const args = argumentsOf(rule);
       const bytes = Buffer.byteLength([...node.profile.kernelArgs, ...kernelArgs, ...(args ?? [])].join(' '));
       if (args !== undefined && bytes <= maxArgumentBytes) kernelArgs.push(...args);

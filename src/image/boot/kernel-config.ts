@@ -48,7 +48,8 @@ export function kernelCompressions(
   config: KernelConfig | undefined,
 ): KernelCompression[] {
   const isRecent = release.localeCompare(firstWithZstd, 'en', { numeric: true }) >= 0;
+  const isUsual = (compression: KernelCompression): boolean => isRecent || compression !== 'zstd';
   return compressionOptions
-    .filter((each) => (config === undefined ? isRecent || each.compression !== 'zstd' : config.get(each[use]) === 'y'))
+    .filter((each) => (config === undefined ? isUsual(each.compression) : config.get(each[use]) === 'y'))
     .map(({ compression }) => compression);
 }

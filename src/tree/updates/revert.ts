@@ -84,7 +84,8 @@ function isMadeFor(root: Root, { id, below, path }: Edit, mountPoints: readonly 
 /** The base's owner and mode could disclose what the node has written to a file, or make it setuid. */
 function permissionsFate(root: Root, edit: Edit): Fate {
   const own = edit.id === undefined ? undefined : objectOf(root, edit.id);
-  return own?.kind === 'directory' || (isInPlace(edit) && typeof own?.content !== 'number') ? 'permissions' : 'discard';
+  const isUnwritten = isInPlace(edit) && typeof own?.content !== 'number';
+  return own?.kind === 'directory' || isUnwritten ? 'permissions' : 'discard';
 }
 
 function isBelowAny(path: string, tops: ReadonlySet<string>): boolean {

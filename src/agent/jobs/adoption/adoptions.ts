@@ -340,7 +340,9 @@ export class Adoptions {
     const { account } = one.prospect;
     const isWorthIt = account === undefined || account.times.awayMs >= departuresPerMoveOn * account.departureMs;
     const isBetterAway = account?.isGaining === true && 1 - waits > (this.placer?.shareAtHome() ?? 1);
-    let stays = reason === 'cost' ? !(mayGo && isWorthIt) : reason === 'slower' && isBetterAway;
+    const refusesOtherNode = reason === 'cost' && !(mayGo && isWorthIt);
+    const refusesHome = reason === 'slower' && isBetterAway;
+    let stays = refusesOtherNode || refusesHome;
     if (!stays) {
       this.options.jobs.assign(started, undefined);
       const moved = this.move(one.id, mayGo ? to : self, reason);

@@ -96,11 +96,13 @@ function claimsOf(
       .map(({ uid }) => uid);
     const setFor = (roster: Roster): readonly number[] =>
       strangersTo(roster, pupils).length === 0 ? pupils : [...pupils, ...strangersTo(roster, closed)];
+    const hasClaimTo = (roster: Roster): boolean =>
+      mayTake(roster, setFor(roster)) || (hasMostOwners(roster, pupils) && joinsOwners(roster, pupils, placed));
     const others = [...new Set(pupils.flatMap((uid) => byOwner.get(uid) ?? []))].filter(
       (roster) =>
         roster !== own &&
         (!roster.isEnded || classKey(roster.name) === classKey(name)) &&
-        (mayTake(roster, setFor(roster)) || (hasMostOwners(roster, pupils) && joinsOwners(roster, pupils, placed))) &&
+        hasClaimTo(roster) &&
         strangersTo(roster, pupils).every((uid) => listed.has(uid)),
     );
     const stays = (roster: Roster): boolean =>

@@ -101,7 +101,8 @@ function compareWithSameId(person: Person, user: UserAccount, { name, born, hasL
   if (born === false) return 'unsure';
   if (listed.toSorted().join() === stored.toSorted().join()) return 'same';
   // Twins have the same family name and birthday, and often neighbouring ids.
-  if (listed[0] === stored[0] && (born === true || (!isOddMove && isRespelled(listed, stored)))) return 'same';
+  const isCorrection = !isOddMove && isRespelled(listed, stored);
+  if (listed[0] === stored[0] && (born === true || isCorrection)) return 'same';
   return hasLeft ? 'unsure' : 'renamed';
 }
 

@@ -29,8 +29,9 @@ export function markIfDone(
 ): MigrationRequest {
   const { to, moves, isDone } = request;
   if (isDone) return request;
-  const hasArrived =
-    to === 'balance' ? news !== undefined && news.moves > moves : where === to && (news?.goingTo ?? to) === to;
+  const hasMovedSince = news !== undefined && news.moves > moves;
+  const isThereToStay = where === to && (news?.goingTo ?? to) === to;
+  const hasArrived = to === 'balance' ? hasMovedSince : isThereToStay;
   return hasArrived ? { ...request, isDone: true } : request;
 }
 
