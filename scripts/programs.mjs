@@ -1,21 +1,30 @@
-// Lints all shell and Perl programs during npm test, with shellcheck(1) and perl -c under strict and warnings. This
-// includes programs in image recipes. C is checked by clang-format(1) and cppcheck(1) here, and by gcc in the build.
+// Lints all shell, Perl and Python programs during npm test: with shellcheck(1), with perl -c under strict and warnings
+// and perlcritic(1), and with pyflakes(1). This includes programs in image recipes. C is checked by clang-format(1) and
+// cppcheck(1) here, and by gcc in the build.
 //
 // JavaScript and TypeScript strings are linted if prefixed with /* sh */, /* bash */ or /* perl */.
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { dirname, extname, join } from 'node:path';
 import ts from 'typescript';
 import { parseDocument, visit } from 'yaml';
 import { readOptions } from './options.mjs';
-import { top } from './ready.mjs';
+import { needsAllLinters, top } from './ready.mjs';
 
 readOptions(import.meta.url, {});
 
 /** @typedef {{ place: string, language: string, text: string }} Program `place` is the path of a file, and for a string also its line. */
 
 const folders = ['.ci', 'bench', 'images', 'scripts', 'src', 'templates', 'test'];
+
+/** The languages of files that do not name their interpreter. */
+const languages = new Map([
+  ['.sh', 'sh'],
+  ['.pl', 'perl'],
+  ['.pm', 'perl'],
+  ['.py', 'python'],
+]);
 
 /** Disabled shellcheck rules, with reasons. */
 const exclusions = {
@@ -35,6 +44,8 @@ const cppcheckOptions = [
 const programs = folders.flatMap(filesBelow).flatMap(programsIn);
 const work = mkdtempSync(join(tmpdir(), 'farm-programs-'));
 let isGood = true;
+/** @type {Set<string>} */
+const missing = new Set();
 try {
   for (const { place, text } of programs) {
     mkdirSync(join(work, dirname(place)), { recursive: true });
@@ -44,28 +55,42 @@ try {
   for (const [language, shell] of [
     ['sh', 'dash'],
     ['bash', 'bash'],
-  ]) {
-    const places = programs.filter((program) => program.language === language).map(({ place }) => place);
-    run('shellcheck', [`--shell=${shell}`, `--exclude=${Object.keys(exclusions)}`, ...places]);
-  }
-  for (const { place } of programs.filter(({ language }) => language === 'perl'))
-    run('perl', [`-I${join(top, 'src/helpers')}`, '-Mstrict', '-wc', place]);
+  ])
+    run('shellcheck', [`--shell=${shell}`, `--exclude=${Object.keys(exclusions)}`, ...placesOf(language)]);
+  for (const place of placesOf('perl')) run('perl', [`-I${join(top, 'src/helpers')}`, '-Mstrict', '-wc', place]);
+  run('perlcritic', ['--quiet', '--profile', join(top, 'scripts/perlcriticrc'), ...placesOf('perl')]);
+  run('pyflakes3', placesOf('python'));
   const sources = ['bench', 'src', 'test'].flatMap(filesBelow).filter((place) => /\.[ch]$/.test(place));
   run('clang-format', ['--dry-run', '--Werror', ...sources.map((place) => join(top, place))]);
   for (const program of ['deputy', 'pack']) run('cppcheck', [...cppcheckOptions, join(top, 'src/helpers', program)]);
 } finally {
   rmSync(work, { recursive: true });
 }
-console.log(`${programs.length} shell and Perl programs checked`);
+console.log(`${programs.length} shell, Perl and Python programs checked`);
 process.exitCode = isGood ? 0 : 1;
+
+function placesOf(/** @type {string} */ language) {
+  return programs.filter((program) => program.language === language).map(({ place }) => place);
+}
 
 /** Runs a checker and prints its diagnostics, except Perl's "syntax OK". */
 function run(/** @type {string} */ checker, /** @type {string[]} */ args) {
   const { status, stdout, stderr, error } = spawnSync(checker, args, { cwd: work, encoding: 'utf8' });
+  if (error && 'code' in error && error.code === 'ENOENT' && !needsAllLinters) return leaveOut(checker);
   if (error) throw error;
   const errors = (stdout + stderr).replace(/^.* syntax OK\n/m, '');
   process.stderr.write(errors);
   if (status !== 0 || errors !== '') isGood = false;
+}
+
+/** Names a missing checker, at the end of npm test or else at once. */
+function leaveOut(/** @type {string} */ checker) {
+  if (missing.has(checker)) return;
+  missing.add(checker);
+  const line = `  the checks of ${checker}, which is not installed\n`;
+  const skips = process.env['FARM_TEST_SKIPS'];
+  if (skips === undefined) process.stderr.write(`Left out:\n${line}`);
+  else appendFileSync(skips, line);
 }
 
 /** @returns {string[]} */
@@ -80,13 +105,13 @@ function programsIn(/** @type {string} */ place) {
   const text = readFileSync(join(top, place), 'utf8');
   if (/\.[cm]?[jt]s$/.test(place)) return /\/\* (?:sh|bash|perl) \*\//.test(text) ? programsInStrings(place, text) : [];
   if (place.endsWith('.yaml')) return programsInRecipe(place, text);
-  const language = languageOf(text) ?? /\.(sh|pl)$/.exec(place)?.[1]?.replace('pl', 'perl');
+  const language = languageOf(text) ?? languages.get(extname(place));
   return language === undefined ? [] : [{ place, language, text }];
 }
 
 /** Reads the language of a program from its first line. */
 function languageOf(/** @type {string} */ text) {
-  return /^#!.*\b(sh|bash|perl)\b/.exec(text)?.[1];
+  return /^#!.*\b(sh|bash|perl|python)3?\b/.exec(text)?.[1];
 }
 
 /** @returns {Program[]} */

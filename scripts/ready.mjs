@@ -105,8 +105,11 @@ export const interopPackages = [
 /** Browser, password and certificate tools for the web UI tests and benchmark. */
 export const pagePackages = ['chromium', 'fonts-dejavu-core', 'iproute2', 'openssl', 'pamtester'];
 
+/** An ordinary user cannot install linters, so outside CI the missing ones are left out. */
+export const needsAllLinters = process.getuid?.() === 0 || process.env['CI'] !== undefined;
+
 /** Linters used by scripts/programs.mjs. */
-export const checkPackages = ['clang-format', 'cppcheck', 'perl-base', 'shellcheck'];
+export const checkPackages = needsAllLinters ? ['clang-format', 'cppcheck', 'libperl-critic-perl', 'perl-base', 'pyflakes3', 'shellcheck'] : [];
 
 /** Programs that the checks in test/released/ start. */
 export const releasedPackages = [

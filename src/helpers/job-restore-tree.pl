@@ -26,7 +26,8 @@ $SIG{CHLD} = sub { syswrite $restored_writer, "ended" };
 my $criu = fork // fail("fork: $!");
 if ($criu == 0) {
   my @streams = map { ("--inherit-fd", "fd[" . syscall(SYS_fcntl, $_, F_DUPFD, 10) . "]:pipe:[" . ($_ + 1) . "]") } 0 .. 2;
-  open(STDIN, "<", "/dev/null"); open(STDOUT, ">>", "$work/log"); open(STDERR, ">&STDOUT");
+  open(STDIN, "<", "/dev/null") and open(STDOUT, ">>", "$work/log") and open(STDERR, ">&", \*STDOUT)
+    or fail("$work/log: $!");
   exec "criu", "restore", @options, @streams, "-D", $images, "-W", $work, "--action-script", "$work/action"
     or fail("criu: $!");
 }
@@ -47,7 +48,10 @@ kill "CONT", -1;
 
 # The agent signals this process's group, which the program has joined unless it leads a session.
 $SIG{$_} = sub { kill "-$_[0]", $first if getpgrp($first) != getpgrp(0) } for qw(HUP INT QUIT TERM USR1 USR2 ALRM CONT);
-if (!-t STDIN) { open(STDIN, "<", "/dev/null"); open(STDOUT, ">", "/dev/null"); open(STDERR, ">", "/dev/null") }
+if (!-t STDIN) {
+  ## no critic (RequireCheckedOpen) -- the job runs already, and must not end for this
+  open(STDIN, "<", "/dev/null"); open(STDOUT, ">", "/dev/null"); open(STDERR, ">", "/dev/null");
+}
 close $_ for $agent, $restored, $restored_writer, $checked_reader, $checked;
 syscall(SYS_close_range, 3, ~0, 0);
 1 while waitpid($first, 0) < 0 && $! == EINTR;

@@ -13,50 +13,53 @@ my @inherited = grep { -e "/proc/self/fd/$_" } 4, 5;
 sub close_inherited { syscall(SYS_close, $_) for @inherited }
 
 my ($is_leader, $rows, $columns) = splice(@ARGV, 0, 3);
-sysopen(MASTER, "/dev/ptmx", O_RDWR | O_NOCTTY | O_NONBLOCK) or fail("/dev/ptmx");
+sysopen(my $master, "/dev/ptmx", O_RDWR | O_NOCTTY | O_NONBLOCK) or fail("/dev/ptmx");
 my $number = pack("I", 0);
-ioctl(MASTER, TIOCSPTLCK, $number) or fail("unlock");
-ioctl(MASTER, TIOCGPTN, $number) or fail("number");
-my $slave = "/dev/pts/" . unpack("I", $number);
-ioctl(MASTER, TIOCSWINSZ, pack("S4", $rows, $columns, 0, 0)) if $rows;
-sysopen(SLAVE, $slave, O_RDWR | O_NOCTTY) or fail($slave);
+ioctl($master, TIOCSPTLCK, $number) or fail("unlock");
+ioctl($master, TIOCGPTN, $number) or fail("number");
+my $path = "/dev/pts/" . unpack("I", $number);
+ioctl($master, TIOCSWINSZ, pack("S4", $rows, $columns, 0, 0)) if $rows;
+sysopen(my $slave, $path, O_RDWR | O_NOCTTY) or fail($path);
+
+sub use_terminal {
+  open(STDIN, "<&", $slave) and open(STDOUT, ">&", $slave) and open(STDERR, ">&", $slave) or fail("dup");
+  close($slave);
+}
 
 my $child = fork;
 defined $child or fail("fork");
 if ($child == 0) {
-  close(MASTER);
+  close($master);
   syscall(SYS_setsid) >= 0 or fail("setsid");
-  ioctl(SLAVE, TIOCSCTTY, 0) or fail("controlling");
+  ioctl($slave, TIOCSCTTY, 0) or fail("controlling");
   my $program = $is_leader ? 0 : fork;
   defined $program or fail("fork");
   if ($program == 0) {
     setpgrp if !$is_leader;
     $SIG{TTOU} = "IGNORE";
-    ioctl(SLAVE, TIOCSPGRP, pack("i", $$)) or fail("foreground");
+    ioctl($slave, TIOCSPGRP, pack("i", $$)) or fail("foreground");
     $SIG{TTOU} = "DEFAULT";
-    open(STDIN, "<&SLAVE"); open(STDOUT, ">&SLAVE"); open(STDERR, ">&SLAVE");
-    close(SLAVE);
+    use_terminal();
     exec {$ARGV[0]} @ARGV;
     exit 126;
   }
-  open(STDIN, "<&SLAVE"); open(STDOUT, ">&SLAVE"); open(STDERR, ">&SLAVE");
-  close(SLAVE);
+  use_terminal();
   close_inherited();
   1 while waitpid($program, 0) < 0 && $! == EINTR;
   exit($? & 127 ? 128 + ($? & 127) : $? >> 8);
 }
 
 # Copy until the terminal is closed. Output is discarded once nobody reads it.
-close(SLAVE);
+close($slave);
 close_inherited();
-open(STDERR, ">/dev/null");
+open(STDERR, ">", "/dev/null"); ## no critic (RequireCheckedOpen) -- the command runs already
 $SIG{PIPE} = "IGNORE";
 my ($in, $out, $stdin_open, $stdout_open) = ("", "", 1, 1);
 while (1) {
   my ($readable, $writable) = ("", "");
   vec($readable, 0, 1) = 1 if $stdin_open && length($in) < 4096;
-  vec($readable, fileno(MASTER), 1) = 1 if length($out) < 65536;
-  vec($writable, fileno(MASTER), 1) = 1 if length($in);
+  vec($readable, fileno($master), 1) = 1 if length($out) < 65536;
+  vec($writable, fileno($master), 1) = 1 if length($in);
   vec($writable, 1, 1) = 1 if length($out);
   next if select($readable, $writable, undef, undef) < 0;
   if (vec($readable, 0, 1)) {
@@ -64,8 +67,8 @@ while (1) {
     # End of input becomes Ctrl-D.
     if (defined $bytes && $bytes == 0) { $stdin_open = 0; $in .= "\4" }
   }
-  if (vec($writable, fileno(MASTER), 1)) {
-    my $bytes = syswrite(MASTER, $in);
+  if (vec($writable, fileno($master), 1)) {
+    my $bytes = syswrite($master, $in);
     substr($in, 0, $bytes) = "" if defined $bytes;
   }
   if (vec($writable, 1, 1)) {
@@ -73,8 +76,8 @@ while (1) {
     if (defined $bytes) { substr($out, 0, $bytes) = "" }
     elsif ($! != EINTR && $! != EAGAIN) { $stdout_open = 0 }
   }
-  if (vec($readable, fileno(MASTER), 1)) {
-    my $bytes = sysread(MASTER, $out, 65536, length($out));
+  if (vec($readable, fileno($master), 1)) {
+    my $bytes = sysread($master, $out, 65536, length($out));
     last if !defined $bytes && $! != EINTR && $! != EAGAIN || defined $bytes && $bytes == 0;
   }
   $out = "" if !$stdout_open;

@@ -13,18 +13,14 @@ fileno($input) == 3 && fileno($status) == 6 or die "unexpected descriptor number
 
 # Tell the agent that the pipes exist. It closes our stdin once it has opened them.
 syswrite STDOUT, "\n";
-open(my $group, ">", "$cgroup/cgroup.procs");
-syswrite $group, "0";
-close $group;
+if (open(my $group, ">", "$cgroup/cgroup.procs")) { syswrite $group, "0"; close $group }
 <STDIN>;
 
 # A job that ends without a status was killed: 128 + SIGKILL.
 vec(my $wanted, 6, 1) = 1;
 1 until select(my $ready = $wanted, undef, undef, 5) > 0;
 my $line = <$status>;
-open(my $file, ">", "$directory/status");
-syswrite $file, $line =~ /\n/ ? $line : "137\n";
-close $file;
+if (open(my $file, ">", "$directory/status")) { syswrite $file, $line =~ /\n/ ? $line : "137\n"; close $file }
 
 # There may be unread output, so stay until the agent kills this process.
 sleep 5 while 1;

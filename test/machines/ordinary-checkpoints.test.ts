@@ -11,6 +11,7 @@ import { type NativeNodes, startNativeNodes } from '../support/native-nodes.ts';
  * The size of the file `steps` counts the steps.
  */
 const steps = /* perl */ `#!/usr/bin/perl
+## no critic (ProhibitStringyEval, RequireCheckingReturnValueOfEval, RequireCheckedOpen) -- each test gives the code
 $| = 1;
 for my $step (1 .. 3) {
   eval($ARGV[0] // 'print "$step\\n"'); die $@ if $@;

@@ -13,7 +13,7 @@ syscall(SYS_close_range, 3, ~0, 0);
 my $zeros = "\0" x 32;
 syscall(SYS_setitimer, $_, $zeros, 0) for 0 .. 2;
 # Ignoring a signal discards it if it is pending.
-$SIG{$_} = "IGNORE", $SIG{$_} = "DEFAULT" for qw(ALRM VTALRM PROF CHLD PIPE);
+for (qw(ALRM VTALRM PROF CHLD PIPE)) { $SIG{$_} = "IGNORE"; $SIG{$_} = "DEFAULT" }
 syscall(SYS_rt_sigprocmask, SIG_SETMASK, $zeros, 0, 8);
 umask 022;
 $ENV{PATH} = "/usr/bin:/bin";

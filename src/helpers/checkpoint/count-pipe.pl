@@ -17,7 +17,7 @@ if ($ring_bytes) {
   # A pipe of one page is writable only when it is empty.
   fcntl(STDOUT, F_SETPIPE_SZ, $page) or die "F_SETPIPE_SZ: $!\n";
 }
-open(STDERR, ">", "/dev/null");
+open(STDERR, ">", "/dev/null") or die "/dev/null: $!\n";
 
 sub unread { ioctl($_[0], FIONREAD, my $bytes = pack "i", 0); unpack "i", $bytes }
 

@@ -58,7 +58,7 @@ sub call {
   }
   ptrace(PTRACE_GETREGS, $pid, 0, $buffer);
   my $result = (unpack "q27", $buffer)[$rax];
-  $! = -$result, die "system call $number fails in process $pid: $!\n" if $result < 0;
+  if ($result < 0) { $! = -$result; die "system call $number fails in process $pid: $!\n" }
   $result;
 }
 

@@ -9,6 +9,7 @@ import type { ThreeNodes } from '../../support/three-nodes.ts';
  * the command of fcntl(2), the kind, the offset and the length.
  */
 const locker = /* perl */ String.raw`#!/usr/bin/perl
+## no critic (ProhibitStringyEval, ProhibitBarewordFileHandles) -- the tests send statements that use L
 $| = 1;
 use constant { TEST => 5, TRY => 6, WAIT => 7, READ => 0, WRITE => 1, FREE => 2 };
 sub range { my $lock = pack("s s x4 q q i x4", $_[1], 0, @_[2, 3], 0); fcntl(L, $_[0], $lock) ? join(" ", unpack("s x6 q q", $lock)) : 0 }

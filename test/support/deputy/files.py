@@ -1,6 +1,9 @@
 """Runs Python statements for the tests of delegated files. Each line of input gets one line: its value or its error."""
 import errno, fcntl, hashlib, mmap, os, resource, signal, sys
 
+# Only the tests' statements use these.
+MODULES = fcntl, mmap, resource, signal
+
 BLOCK = 1 << 16
 
 
