@@ -2,6 +2,7 @@
 // arguments, block parameters and intermediate path segments, so each path is rewritten into a lookup helper call that
 // knows its source position.
 import Handlebars from 'handlebars';
+import { LruCache } from '../base/lru-cache.ts';
 import { wrapPartials } from './partials.ts';
 import { exceededLimit, RenderLimitError, type RenderUsage } from './work-limits.ts';
 
@@ -27,9 +28,7 @@ export interface Template {
  * The compiled template throws `Omitted`, `RenderLimitError`, or an error ending in ` - line:column` (0-based column).
  */
 export function compileStrictly(text: string): Template {
-  const program = handlebars.parse(text);
-  const paths = [...pathsOf(program, false)];
-  const render = compileSimple(program) ?? compileFull(program);
+  const { paths, render } = compileOnce(text);
   const own: RenderUsage = { roundsAtOnce: 0, rounds: 0, depth: 0, characters: 0 };
   const bounded = (values: object): string => {
     usage = own;
@@ -42,6 +41,25 @@ export function compileStrictly(text: string): Template {
     return rendered;
   };
   return Object.assign(bounded, { reads: (roots: readonly string[]) => readsOf(paths, roots) });
+}
+
+interface Compiled {
+  readonly paths: readonly hbs.AST.PathExpression[];
+  readonly render: (values: object) => string;
+  readonly characters: number;
+}
+
+/** Compiling takes far longer than rendering for a few nodes. */
+const compiled = new LruCache<string, Compiled>({ maxEntries: 512, maxWeight: 1 << 19, weigh: (one) => one.characters });
+
+function compileOnce(text: string): Compiled {
+  const known = compiled.get(text);
+  if (known !== undefined) return known;
+  const program = handlebars.parse(text);
+  const paths = [...pathsOf(program, false)];
+  const made = { paths, render: compileSimple(program) ?? compileFull(program), characters: text.length };
+  compiled.set(text, made);
+  return made;
 }
 
 /**
