@@ -101,7 +101,7 @@ const cliOptions = /** @satisfies {import('esbuild').BuildOptions} */ ({
   ...common,
   target: 'node20',
   absWorkingDir: top,
-  entryPoints: ['cli/main', 'server/nfs-process', 'farm/worker', 'lab/supervisor'].map((name) =>
+  entryPoints: ['cli/main', 'server/nfs-process', 'farm/worker', 'lab/supervisor', 'lab/guest-relay'].map((name) =>
     join(top, `src/${name}.ts`),
   ),
   outbase: join(top, 'src'),

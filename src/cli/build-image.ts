@@ -61,6 +61,10 @@ export async function buildWithProgress(farm: string, recipe: string, sign = fal
         name: snapshotName(agentScripts.map((name) => readFileSync(join(agentDirectory, name)))),
       },
       signal: interrupts.signal,
+      onMode: (mode) => {
+        if (mode === 'chroot')
+          progress.done('note: root may not mount anything here, so packages are installed without /proc and /sys');
+      },
       onProgress: progress.show,
     });
     const { kernel: booted, initramfs, contents } = image.manifest;

@@ -1,8 +1,14 @@
 # Builds and tests the agent's startup snapshot with the Node.js of the image whose root is $1.
-# The work directory $2 is mounted over /tmp, so nothing is written to the image.
+# The work directory $2 takes the place of /tmp, so nothing is written to the image. $3 is a mode of build-mode.ts.
 set -eu
-mount --bind "$2" "$1/tmp"
 root=$1
+if [ "$3" = chroot ]; then
+  # Nothing can be mounted, so hard links make a second root.
+  root=$2
+  cp --archive --link "$1/usr" "$1/etc" "$1"/lib* "$root"
+else
+  mount --bind "$2/tmp" "$root/tmp"
+fi
 node() { chroot "$root" /usr/bin/env -i /usr/bin/node "$@"; }
 case $(node --version) in
   v?.* | v1?.* | v20.?.* | v20.1[0-5].*) echo 'its Node.js is older than 20.16' >&2 && exit 1 ;;

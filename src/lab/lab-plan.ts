@@ -97,6 +97,22 @@ export const machineSchema = z.object({
   accelerator: z.enum(accelerators).optional(),
 });
 
+const commandSchema = z.object({ command: z.string(), args: z.array(z.string()).readonly() });
+
+/** A virtual machine that runs the server. All paths are absolute. */
+const serverVmSchema = z.object({
+  accelerator: z.enum(accelerators),
+  kernel: z.string(),
+  kernelArgs: z.string(),
+  initramfs: z.string(),
+  /** The file of its read-only disk. */
+  root: z.string(),
+  /** The directories that it can mount by 9P, by their tags. */
+  shares: z.record(z.string(), z.string()),
+  /** Where the host's commands look for the server. */
+  controlSocket: z.string(),
+});
+
 const planSchema = z.object({
   /** Absolute path of the farm, the working directory of `serve`. */
   farmDirectory: z.string(),
@@ -106,7 +122,7 @@ const planSchema = z.object({
   sockets: z.string(),
   network: networkSchema,
   machines: z.array(machineSchema).readonly(),
-  serve: z.object({ command: z.string(), args: z.array(z.string()).readonly() }),
+  serve: z.union([commandSchema, serverVmSchema]),
   /** Whether to power on the machines when the lab starts. */
   powerOn: z.boolean(),
   /** Whether the lab outlives the process that started it. */
@@ -118,7 +134,12 @@ const planSchema = z.object({
 export type LabPlan = Readonly<z.infer<typeof planSchema>>;
 export type LabNetwork = Readonly<LabPlan['network']>;
 export type MachinePlan = Readonly<LabPlan['machines'][number]>;
-export type ServeCommand = Readonly<LabPlan['serve']>;
+export type ServeCommand = Readonly<z.infer<typeof commandSchema>>;
+export type ServerVm = Readonly<z.infer<typeof serverVmSchema>>;
+
+export function isServerVm(serve: LabPlan['serve']): serve is ServerVm {
+  return 'kernel' in serve;
+}
 
 /** Enough for iPXE, kernel and initramfs; EDK2 needs more. */
 const minMemoryMiB = { bios: 64, uefi: 192, 'uefi-http': 192 } as const;

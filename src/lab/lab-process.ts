@@ -2,10 +2,11 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import * as z from 'zod';
+import { FarmError } from '../base/errors.ts';
 import { processStartTime } from '../base/process-start.ts';
 import { processFile } from './lab-files.ts';
 
-const labProcess = z.object({ pid: z.number(), start: z.string() });
+const labProcess = z.object({ pid: z.number(), start: z.string(), hasServerVm: z.boolean().default(false) });
 
 export type LabProcess = Readonly<z.infer<typeof labProcess>>;
 
@@ -13,8 +14,8 @@ export type LabProcess = Readonly<z.infer<typeof labProcess>>;
 const pollIntervalMs = 20;
 
 /** Records the running process `pid` as the lab of `directory`. */
-export function writeProcess(directory: string, pid: number): void {
-  writeFileSync(processFile(directory), `${JSON.stringify({ pid, start: processStartTime(pid) })}\n`);
+export function writeProcess(directory: string, pid: number, hasServerVm: boolean): void {
+  writeFileSync(processFile(directory), `${JSON.stringify({ pid, start: processStartTime(pid), hasServerVm })}\n`);
 }
 
 /** Returns the lab's process, or undefined if it does not run. */
@@ -29,6 +30,15 @@ export function readProcess(directory: string): LabProcess | undefined {
 
 export function alive(process: LabProcess): boolean {
   return processStartTime(process.pid) === process.start;
+}
+
+/** Throws `lab.server-vm`, for what only a lab in namespaces can do. */
+export function refuseForServerVm(what: string): never {
+  throw new FarmError(
+    'lab.server-vm',
+    `${what}, because the server of this lab runs in a virtual machine`,
+    'reach a node with: farm lab console NODE; or start the lab where it may have namespaces and /dev/net/tun',
+  );
 }
 
 /** Returns false on timeout. */

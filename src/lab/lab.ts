@@ -1,4 +1,4 @@
-// Starts, finds and controls a virtual farm running in its own namespaces.
+// Starts, finds and controls a virtual farm. It runs in namespaces of its own, or with its server in a virtual machine.
 
 import type { ChildProcess, StdioOptions } from 'node:child_process';
 import { spawn } from 'node:child_process';
@@ -21,14 +21,15 @@ import {
 } from './control.ts';
 import { consoleLog, labLog, planFile, processFile, serveLog, variablesFile } from './lab-files.ts';
 import {
+  isServerVm,
   type LabNetwork,
   type LabPlan,
   type MachineOptions,
+  type NicModel,
   parsePlan,
   planMachines,
-  type ServeCommand,
 } from './lab-plan.ts';
-import { alive, type LabProcess, readProcess, waitForLabExit, writeProcess } from './lab-process.ts';
+import { alive, type LabProcess, readProcess, refuseForServerVm, waitForLabExit, writeProcess } from './lab-process.ts';
 import { lineSplitter } from './line-splitter.ts';
 import { enterCommand, requireNamespaces } from './namespaces.ts';
 import { networkCommands } from './network.ts';
@@ -63,8 +64,8 @@ export interface LabOptions {
   readonly farmDirectory: string;
   readonly network: LabNetwork;
   readonly machines: readonly MachineOptions[];
-  /** Command that starts the server. It has to print a JSON line with `"event":"serve.ready"` once it serves. */
-  readonly serve: ServeCommand;
+  /** The command or machine that runs the server. It has to print a JSON line with `"event":"serve.ready"`. */
+  readonly serve: LabPlan['serve'];
   /** Whether to power on the machines when the lab starts. Default true. */
   readonly powerOn?: boolean;
   /** Whether the lab outlives the caller; false by default. */
@@ -78,8 +79,10 @@ export interface LabOptions {
 }
 
 export interface Lab {
-  /** Pid of the unshare(1) process on the host. When this process is killed, so is everything in the lab. */
+  /** Pid of the lab's first process on the host. When this process is killed, so is everything in the lab. */
   readonly pid: number;
+  /** If true, the lab has no namespaces, and `exec`, `spawn` and `save` throw `lab.server-vm`. */
+  readonly hasServerVm: boolean;
   readonly directory: string;
   /** Names of the machines, in order. */
   readonly machines: readonly string[];
@@ -173,11 +176,14 @@ async function bringDown(lab: LabProcess, plan: LabPlan): Promise<void> {
 }
 
 function attach(lab: LabProcess, plan: LabPlan): Lab {
-  const { pid } = lab;
+  const { pid, hasServerVm } = lab;
   const { directory } = plan;
   const socket = controlSocket(plan.sockets);
+  const enter = (cwd: string, command: string, args: readonly string[]) =>
+    hasServerVm ? refuseForServerVm("no command can enter the lab's network") : enterCommand(pid, cwd, command, args);
   return {
     pid,
+    hasServerVm,
     directory,
     machines: plan.machines.map((machine) => machine.name),
     serveLog: serveLog(directory),
@@ -189,10 +195,10 @@ function attach(lab: LabProcess, plan: LabPlan): Lab {
     restartServe: () => sendLabRequest(socket, { do: 'restart-serve' }),
     consoleLog: (machine) => consoleLog(directory, machine),
     consoleSocket: (machine) => machineSockets(plan.sockets, machine).serial,
-    exec: (command, args, options = {}) =>
-      run(...enterCommand(pid, resolve(options.cwd ?? '.'), command, args), options),
-    spawn: (command, args, stdio = 'inherit') => spawn(...enterCommand(pid, process.cwd(), command, args), { stdio }),
-    save: (into, copy) => save(socket, resolve(into), copy),
+    exec: (command, args, options = {}) => run(...enter(resolve(options.cwd ?? '.'), command, args), options),
+    spawn: (command, args, stdio = 'inherit') => spawn(...enter(process.cwd(), command, args), { stdio }),
+    save: (into, copy) =>
+      hasServerVm ? refuseForServerVm('the lab cannot be saved') : save(socket, resolve(into), copy),
     down: () => bringDown(lab, plan),
   };
 }
@@ -263,6 +269,14 @@ function copyMachineState({ machines, saved, directory }: LabPlan): void {
   }
 }
 
+/** Returns the words that run a program in new namespaces. Throws `FarmError` naming what is missing. */
+async function inNamespaces(nics: readonly NicModel[]): Promise<readonly string[]> {
+  // The shell is pid 1: it reaps orphans, unlike Node, and exits with the supervisor, killing the rest
+  // (pid_namespaces(7)). /sys is remounted to show the lab's NICs (network_namespaces(7)).
+  const init = /* sh */ 'mount -t sysfs sysfs /sys; "$@"; exit "$?"';
+  return ['unshare', ...(await requireNamespaces(nics)), 'sh', '-c', init, 'sh'];
+}
+
 /**
  * Starts the lab and waits until the server is ready and the machines are on. On failure, stops everything and throws
  * `FarmError` `lab.*`.
@@ -273,7 +287,8 @@ export async function startLab(options: LabOptions): Promise<Lab> {
   const machines = planMachines(options.machines);
   networkCommands(options.network, machines); // validates the interface name early
   if (machines.some((machine) => machine.tpm)) requireSwtpm();
-  const unshare = await requireNamespaces(machines.map((machine) => machine.card));
+  const hasServerVm = isServerVm(options.serve);
+  const wrapper = hasServerVm ? [] : await inNamespaces(machines.map((machine) => machine.card));
   if (findLab(directory) !== undefined) {
     throw new FarmError('lab.running', `a lab runs in ${directory} already`, 'end it with: farm lab down');
   }
@@ -299,31 +314,17 @@ export async function startLab(options: LabOptions): Promise<Lab> {
   copyMachineState(plan);
   const supervisor = options.supervisor ?? fileURLToPath(new URL('../lab/supervisor.js', import.meta.url));
   const logFile = openSync(labLog(directory), 'w', 0o600);
-  // The shell is pid 1: it reaps orphans, unlike Node, and exits with the supervisor, killing the rest
-  // (pid_namespaces(7)). /sys is remounted to show the lab's NICs (network_namespaces(7)).
-  const child = spawn(
-    'unshare',
-    [
-      ...unshare,
-      'sh',
-      '-c',
-      /* sh */ 'mount -t sysfs sysfs /sys; "$@"; exit "$?"',
-      'sh',
-      process.execPath,
-      supervisor,
-      planFile(directory),
-    ],
-    {
-      detached: true, // new session, so that only the caller receives Ctrl-C
-      stdio: ['pipe', 'pipe', logFile],
-    },
-  );
+  const [command = '', ...args] = [...wrapper, process.execPath, supervisor, planFile(directory)];
+  const child = spawn(command, args, {
+    detached: true, // new session, so that only the caller receives Ctrl-C
+    stdio: ['pipe', 'pipe', logFile],
+  });
   closeSync(logFile);
   const abort = () => child.stdin?.destroy();
   options.signal?.addEventListener('abort', abort);
   try {
     if (child.pid !== undefined) {
-      writeProcess(directory, child.pid);
+      writeProcess(directory, child.pid, hasServerVm);
     }
     const reply = await firstReport(child, directory);
     options.signal?.throwIfAborted();

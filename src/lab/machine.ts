@@ -9,7 +9,7 @@ import type { MachinePlan } from './lab-plan.ts';
 import { lineSplitter } from './line-splitter.ts';
 import { qemuVersion, readMemory, writeMemory } from './memory.ts';
 import type { QemuPaths } from './qemu.ts';
-import { qemuArguments } from './qemu.ts';
+import { qemuArguments, qemuCommand } from './qemu.ts';
 import type { Qmp } from './qmp.ts';
 import { openQmp } from './qmp.ts';
 import { startTpm } from './tpm.ts';
@@ -121,7 +121,7 @@ export class Machine {
     };
     const tpm = this.plan.tpm ? startTpm(this.paths.tpm, onStderr) : undefined;
     // Node's types know that the first three are pipes only if there is no fourth.
-    const child = spawn('qemu-system-x86_64', args, {
+    const child = spawn(...qemuCommand(args, this.paths.switch !== undefined), {
       stdio: ['pipe', 'pipe', 'pipe', tpm?.channel ?? 'ignore'],
     }) as ChildProcessWithoutNullStreams;
     child.stderr.on('data', lineSplitter(onStderr));

@@ -6,6 +6,7 @@ import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorMessage, FarmError, hasCode } from '../base/errors.ts';
 import { installCommand } from '../base/installed/packages.ts';
+import { missingCapabilities } from '../base/installed/privileges.ts';
 import { isInstalled, run } from '../base/processes.ts';
 import type { NicModel } from './lab-plan.ts';
 
@@ -15,6 +16,7 @@ const tunDevice = '/dev/net/tun';
 const programs = [
   ['unshare', 'util-linux'],
   ['nsenter', 'util-linux'],
+  ['setpriv', 'util-linux'],
   ['ip', 'iproute2'],
   ['qemu-system-x86_64', 'qemu-system-x86'],
 ] as const;
@@ -38,6 +40,8 @@ const roms: Readonly<Record<NicModel, string>> = {
   vmxnet3: 'efi-vmxnet3.rom',
 };
 
+const isRoot = (): boolean => process.geteuid?.() === 0;
+
 async function requireTun(): Promise<void> {
   try {
     await (await open(tunDevice, 'r+')).close();
@@ -45,15 +49,17 @@ async function requireTun(): Promise<void> {
     if (hasCode(error, ['ENOENT', 'ENODEV', 'ENXIO'])) {
       throw new FarmError(
         'lab.tun',
-        `this kernel has no ${tunDevice}`,
+        `the lab needs ${tunDevice}, which is missing`,
         'as root: modprobe tun (in a container: start it with --device /dev/net/tun)',
         error,
       );
     }
     throw new FarmError(
       'lab.tun',
-      `${tunDevice} cannot be opened: ${errorMessage(error)}`,
-      `as root: chmod 666 ${tunDevice}, or run the lab as root`,
+      `the lab cannot open ${tunDevice}: ${errorMessage(error)}`,
+      isRoot()
+        ? `start the container with --device ${tunDevice}`
+        : `as root: chmod 666 ${tunDevice}, or run the lab as root`,
       error,
     );
   }
@@ -83,24 +89,31 @@ export async function requireNamespaces(nics: readonly NicModel[]): Promise<read
       installCommand(...packages),
     );
   }
+  const options = await findNamespaces();
   await requireTun();
-  const attempts =
-    process.geteuid?.() === 0
-      ? [common, ['--user', '--map-root-user', ...common]]
-      : [['--user', '--map-root-user', ...common]];
+  return options;
+}
+
+async function findNamespaces(): Promise<readonly string[]> {
+  const asUser = ['--user', '--map-root-user', ...common];
   let reason: unknown;
-  for (const attempt of attempts) {
+  for (const attempt of isRoot() ? [common, asUser] : [asUser]) {
     try {
-      await run('unshare', [...attempt, 'true']);
+      await run('unshare', [...attempt, 'ip', 'link', 'add', 'type', 'bridge']);
       return attempt;
     } catch (error) {
       reason = error;
     }
   }
+  const missing = isRoot() ? missingCapabilities(['CAP_SYS_ADMIN', 'CAP_NET_ADMIN']) : [];
+  const why = missing.length > 0 ? `root lacks ${missing.join(' and ')}` : errorMessage(reason).replace(/\s+/g, ' ');
+  const remedy = isRoot()
+    ? 'start the container with --privileged'
+    : 'run it as root, or as root allow it: sysctl -w kernel.unprivileged_userns_clone=1 kernel.apparmor_restrict_unprivileged_userns=0 (whichever exists)';
   throw new FarmError(
     'lab.namespaces',
-    `this machine does not let the lab have a network of its own: ${errorMessage(reason).replace(/\s+/g, ' ')}`,
-    'run it as root, or as root allow it: sysctl -w kernel.unprivileged_userns_clone=1 kernel.apparmor_restrict_unprivileged_userns=0 (whichever exists)',
+    `this machine does not let the lab have a network of its own: ${why}`,
+    `${remedy}; farm demo needs no such privilege`,
     reason,
   );
 }

@@ -1,6 +1,6 @@
 // Describes the lab's network for ip-batch(8): a bridge in place of the server's interface, and one tap for each
 // NIC.
-import { ipv4Bytes, macFromBytes } from '../base/addresses.ts';
+import { ipv4Bytes, type Mac, macFromBytes } from '../base/addresses.ts';
 import { FarmError } from '../base/errors.ts';
 import type { LabNetwork, MachinePlan } from './lab-plan.ts';
 
@@ -12,6 +12,10 @@ export function tapName(index: number): string {
 /** Returns the name of the tap for the address at `index` of a machine's `otherMacs`. */
 export function otherTapName(tap: string, index: number): string {
   return `${tap}-${index + 1}`;
+}
+
+export function serverMac({ address }: LabNetwork): Mac {
+  return macFromBytes(Buffer.concat([Buffer.from([0x02, 0x00]), ipv4Bytes(address.address)]));
 }
 
 /**
@@ -35,10 +39,9 @@ export function networkCommands(network: LabNetwork, machines: readonly Pick<Mac
       'give the interface in farm.yaml a name of at most 15 characters, such as eth1',
     );
   }
-  const mac = macFromBytes(Buffer.concat([Buffer.from([0x02, 0x00]), ipv4Bytes(address.address)]));
   const commands = [
     'link set lo up',
-    `link add ${bridge} address ${mac} type bridge forward_delay 0 stp_state 0`,
+    `link add ${bridge} address ${serverMac(network)} type bridge forward_delay 0 stp_state 0`,
     `address add ${address.address}/${address.prefix} broadcast + dev ${bridge}`,
     `link set ${bridge} up`,
   ];

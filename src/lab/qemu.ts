@@ -18,6 +18,8 @@ export interface QemuPaths {
   readonly screen: string;
   /** File with the machine's own UEFI variables; a BIOS machine has none. */
   readonly variables: string;
+  /** Unix socket of the switch, in a lab without taps. */
+  readonly switch?: string | undefined;
 }
 
 /**
@@ -30,7 +32,7 @@ export const labCpuModel = 'max,erms=off,fsrm=off,la57=off,mpx=off,smap=off,smep
 const rebootDelayMs = 5000;
 
 /** Escapes commas, which end a value in QEMU's option syntax. */
-function escapeOption(text: string): string {
+export function escapeOption(text: string): string {
   return text.replaceAll(',', ',,');
 }
 
@@ -65,9 +67,9 @@ export function qemuArguments(machine: MachinePlan, tap: string, paths: QemuPath
         ]
       : [],
     machine.tpm ? tpm(machine) : [],
-    ['-netdev', `tap,id=net0,ifname=${tap},script=no,downscript=no`],
+    ['-netdev', netdev('net0', tap, paths)],
     ['-device', `${machine.card},netdev=net0,mac=${machine.mac}${rom(machine)}`],
-    ...otherDevices(machine, tap),
+    ...otherDevices(machine, tap, paths),
     [
       '-chardev',
       `socket,id=console,path=${escapeOption(paths.serial)},server=on,wait=off,logfile=${escapeOption(paths.log)},logappend=on`,
@@ -77,6 +79,23 @@ export function qemuArguments(machine: MachinePlan, tap: string, paths: QemuPath
     ['-mon', 'chardev=control,mode=control'],
     ['-qmp', `unix:${escapeOption(paths.monitor)},server=on,wait=off`],
   ].flat();
+}
+
+/** Without a pid namespace that ends it, QEMU has to die with the process that starts it. */
+export function qemuCommand(args: readonly string[], diesWithParent: boolean): [string, readonly string[]] {
+  const qemu = 'qemu-system-x86_64';
+  return diesWithParent ? ['setpriv', ['--pdeathsig', 'KILL', qemu, ...args]] : [qemu, args];
+}
+
+function netdev(id: string, tap: string, paths: QemuPaths): string {
+  return paths.switch === undefined
+    ? `tap,id=${id},ifname=${tap},script=no,downscript=no`
+    : switchPort(id, paths.switch);
+}
+
+/** Returns the value of `-netdev` for a port of the switch at `socket`. */
+export function switchPort(id: string, socket: string): string {
+  return `stream,id=${id},server=off,addr.type=unix,addr.path=${escapeOption(socket)}`;
 }
 
 export function acceleratorOption(accelerator: Accelerator, cpus: number): string {
@@ -103,11 +122,15 @@ function firmware(machine: MachinePlan, paths: QemuPaths): string[][] {
   ];
 }
 
-function otherDevices({ card, otherMacs = [], othersOnUsb = false, disks = [] }: MachinePlan, tap: string): string[][] {
+function otherDevices(
+  { card, otherMacs = [], othersOnUsb = false, disks = [] }: MachinePlan,
+  tap: string,
+  paths: QemuPaths,
+): string[][] {
   const controller = othersOnUsb ? [['-device', 'qemu-xhci,id=nics']] : [];
   const model = othersOnUsb ? 'usb-net,bus=nics.0' : card;
   const nics = otherMacs.flatMap((mac, index) => [
-    ['-netdev', `tap,id=net${index + 1},ifname=${otherTapName(tap, index)},script=no,downscript=no`],
+    ['-netdev', netdev(`net${index + 1}`, otherTapName(tap, index), paths)],
     ['-device', `${model},netdev=net${index + 1},mac=${mac}${othersOnUsb ? '' : ',romfile='}`],
   ]);
   const drives = disks.flatMap((file, index) => [

@@ -12,8 +12,8 @@ import { stopGroup } from './process-group.ts';
 
 /** The event that `farm serve --log-format json` logs once all sockets are bound. */
 const readyEvent = 'serve.ready';
-/** The server may have to read a large image first. */
-const readyTimeoutMs = 120_000;
+/** The server may have to read a large image first, or boot an emulated machine on a busy host. */
+const readyTimeoutMs = 600_000;
 /** Time to close journals before being killed. */
 const shutdownTimeoutMs = 5000;
 /** Number of log lines to quote if the server exits before it is ready. */

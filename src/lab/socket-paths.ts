@@ -29,6 +29,14 @@ export function controlSocket(sockets: string): string {
   return join(sockets, 'control');
 }
 
+export function switchSocket(sockets: string): string {
+  return join(sockets, 'switch');
+}
+
+export function relaySocket(sockets: string): string {
+  return join(sockets, 'relay');
+}
+
 function fits(directory: string, machines: readonly string[]): boolean {
   const paths = [controlSocket(directory), ...machines.map((name) => machineSockets(directory, name).serial)];
   return paths.every((path) => Buffer.byteLength(path) <= maxSocketPathBytes);

@@ -1,4 +1,4 @@
-// Runs inside the lab's namespaces: sets up the network, starts server and machines, and serves the control socket.
+// The lab's main process: sets up the network, starts server and machines, and serves the control socket.
 import { chmodSync, readFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { createServer } from 'node:net';
@@ -9,13 +9,14 @@ import { run } from '../base/processes.ts';
 import type { LabStatus, Reply, Request } from './control.ts';
 import { maxRequestLength, requestSchema } from './control.ts';
 import { consoleLog, serveLog, tpmDirectory, variablesFile } from './lab-files.ts';
-import { parsePlan } from './lab-plan.ts';
+import { isServerVm, parsePlan } from './lab-plan.ts';
 import { lineSplitter } from './line-splitter.ts';
 import { Machine } from './machine.ts';
 import { networkCommands, tapName } from './network.ts';
 import { LabSaver } from './saving.ts';
 import { ServeProcess } from './serve-process.ts';
-import { controlSocket, machineSockets } from './socket-paths.ts';
+import { openServerSockets, serverVmCommand } from './server-vm.ts';
+import { controlSocket, machineSockets, switchSocket } from './socket-paths.ts';
 
 const log = openLog('pretty', process.stderr);
 const planPath = process.argv[2];
@@ -23,13 +24,15 @@ if (planPath === undefined) throw new Error('the supervisor is started by startL
 const plan = parsePlan(readFileSync(planPath, 'utf8'));
 
 let phase: LabStatus['phase'] = 'starting';
-const serve = new ServeProcess(plan.serve, plan.farmDirectory, serveLog(plan.directory), log);
+const command = isServerVm(plan.serve) ? serverVmCommand(plan, plan.serve) : plan.serve;
+const serve = new ServeProcess(command, plan.farmDirectory, serveLog(plan.directory), log);
 const machines = plan.machines.map((machine, index) => {
   const paths = {
     ...machineSockets(plan.sockets, machine.name),
     log: consoleLog(plan.directory, machine.name),
     variables: variablesFile(plan.directory, machine.name),
     tpm: tpmDirectory(plan.directory, machine.name),
+    switch: isServerVm(plan.serve) ? switchSocket(plan.sockets) : undefined,
   };
   return new Machine(machine, tapName(index), paths, log);
 });
@@ -137,7 +140,8 @@ async function listen(): Promise<void> {
 
 async function start(): Promise<void> {
   await listen();
-  await run('ip', ['-batch', '-'], { input: networkCommands(plan.network, plan.machines).join('\n') });
+  if (isServerVm(plan.serve)) await openServerSockets(plan, plan.serve);
+  else await run('ip', ['-batch', '-'], { input: networkCommands(plan.network, plan.machines).join('\n') });
   if (plan.saved !== undefined) return saving.resume(plan.saved);
   await serve.start();
   if (plan.powerOn) for (const machine of machines) await machine.power('on');

@@ -79,6 +79,7 @@ describe('installed by npm', () => {
       'cli/outlines.json',
       'farm/worker.js',
       'initramfs/farm-pack',
+      'lab/guest-relay.js',
       'lab/supervisor.js',
       'licences.txt',
       'page/files/icon.svg',

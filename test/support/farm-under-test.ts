@@ -11,6 +11,7 @@ import { loadFarm } from '../../src/farm/config/config.ts';
 import type { NodeStatus } from '../../src/farm/machines/status-response.ts';
 import { emulationKernelArgs, type Lab, type LabOptions, labKernelArgs, startLab } from '../../src/lab/lab.ts';
 import { consoleLog } from '../../src/lab/lab-files.ts';
+import type { ServeCommand } from '../../src/lab/lab-plan.ts';
 import { waitForText } from './wait-for-text.ts';
 
 export const top: string = fileURLToPath(new URL('../..', import.meta.url));
@@ -81,7 +82,7 @@ export function programsOf(
   directory: string,
   program = command,
   args = kernelArgs,
-): { readonly serve: LabOptions['serve']; readonly supervisor: string } {
+): { readonly serve: ServeCommand; readonly supervisor: string } {
   return {
     serve: {
       command: process.execPath,

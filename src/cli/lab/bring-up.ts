@@ -20,13 +20,18 @@ import {
   type Rom,
   type ServeCommand,
 } from '../../lab/lab-plan.ts';
+import { requireNamespaces } from '../../lab/namespaces.ts';
 import { findSocketDirectory, machineSockets } from '../../lab/socket-paths.ts';
 import { commandName, commandPath } from '../package.ts';
 import { table } from '../text.ts';
 import { labDevices } from './devices.ts';
+import { prepareServerVm } from './server-image.ts';
 
 /** QEMU's prefix; the fourth byte avoids its auto-assigned addresses. */
 export const labMacPrefix = '52:54:00:fa:';
+
+/** Lab machines use serial consoles. The last `console=` argument becomes /dev/console. */
+const serveArgs = ['serve', '--log-format', 'json', '--kernel-args', labKernelArgs];
 
 export interface LabUpOptions {
   readonly memoryMiB: number;
@@ -41,11 +46,14 @@ export interface LabUpOptions {
   readonly disks?: number;
   /** Leave the lab running after this command exits. */
   readonly keep: boolean;
+  /** Runs the server in a virtual machine that boots this image, which needs no privilege. */
+  readonly serverImage?: string | undefined;
   readonly signal?: AbortSignal;
 }
 
 /** Starts the farm's first `count` nodes, adding nodes if there are too few. */
 export async function bringUpLab(directory: string, count: number | undefined, choice: LabUpOptions): Promise<Lab> {
+  if (choice.serverImage === undefined) await requireNamespaces([]); // before farm.yaml is changed
   const farm = await ensureNodes(directory, count);
   const network = farm.networks.find(({ link }) => link.kind === 'direct');
   if (network === undefined)
@@ -54,16 +62,17 @@ export async function bringUpLab(directory: string, count: number | undefined, c
       "the farm has no network on this server's interfaces",
       'add one to farm.yaml',
     );
-  const { keep, signal, accel, nics = 1, disks = 0, ...chosen } = choice;
-  const hardware = {
-    firmware: 'bios' as const,
-    ...chosen,
-    accelerator: await announceAccelerator(directory, farm, accel),
+  const { keep, signal, accel, serverImage: image, nics = 1, disks = 0, ...chosen } = choice;
+  const accelerator = await announceAccelerator(directory, farm, accel);
+  const hardware = { firmware: 'bios' as const, ...chosen, accelerator };
+  const labNetwork = {
+    interface: network.link.interface,
+    address: { address: network.server, prefix: network.subnet.prefix },
   };
   return startLab({
     directory: labDirectory(directory),
     farmDirectory: directory,
-    network: { interface: network.link.interface, address: { address: network.server, prefix: network.subnet.prefix } },
+    network: labNetwork,
     machines: bootableNodes(farm)
       .slice(0, count)
       .map((node) => ({
@@ -72,7 +81,10 @@ export async function bringUpLab(directory: string, count: number | undefined, c
         ...hardware,
         ...labDevices(labDirectory(directory), node, { nics, disks }),
       })),
-    serve: serveCommand(directory),
+    serve:
+      image === undefined
+        ? serveCommand(directory)
+        : await prepareServerVm({ farm: directory, image, network: labNetwork, accelerator, serveArgs }),
     keep,
     signal,
   });
@@ -98,11 +110,7 @@ async function announceAccelerator(
 
 /** Returns the command that starts the server in a lab. */
 export function serveCommand(farm: string): ServeCommand {
-  // Lab machines use serial consoles. The last `console=` argument becomes /dev/console.
-  return {
-    command: process.execPath,
-    args: [commandPath, '-C', farm, 'serve', '--log-format', 'json', '--kernel-args', labKernelArgs],
-  };
+  return { command: process.execPath, args: [commandPath, '-C', farm, ...serveArgs] };
 }
 
 /** Returns the nodes that have a MAC address. */
@@ -138,7 +146,7 @@ export function labUsageHints(directory: string, lab: Lab): string {
   return table([
     [`  ${farm} status`, 'show node status'],
     [`  ${farm} lab console ${first}`, 'attach to the console, as root if the profile allows it (detach: Ctrl-])'],
-    [`  ${farm} lab shell`, "open a shell in the lab's network"],
+    ...(lab.hasServerVm ? [] : [[`  ${farm} lab shell`, "open a shell in the lab's network"]]),
     [`  tail -f ${lab.serveLog}`, 'follow the server log'],
     [`  ${farm} lab down`, 'stop the lab'],
   ]);

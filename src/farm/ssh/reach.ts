@@ -1,7 +1,7 @@
 // Selects the login key for nodes, and enters the lab's network if one is running.
 import { accessSync, constants } from 'node:fs';
 import { hasCode } from '../../base/errors.ts';
-import { readProcess } from '../../lab/lab-process.ts';
+import { readProcess, refuseForServerVm } from '../../lab/lab-process.ts';
 import { networkOptions } from '../../lab/namespaces.ts';
 import { labDirectory } from '../config/directory.ts';
 import { loginKeyFile } from '../edit/login-key.ts';
@@ -19,6 +19,7 @@ export function withNodeAccess(
   const call = make({ user, knownHosts, identity: user === 'root' && isReadable(key) ? key : undefined });
   const lab = readProcess(labDirectory(directory));
   if (lab === undefined) return call;
+  if (lab.hasServerVm) refuseForServerVm('ssh cannot reach the nodes');
   const enter = networkOptions(lab.pid);
   return (node) => {
     const { program, args } = call(node);

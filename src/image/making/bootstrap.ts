@@ -6,7 +6,7 @@ import { existsSync, readFileSync, statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
-import { errorMessage, FarmError, unlessError } from '../../base/errors.ts';
+import { FarmError, unlessError } from '../../base/errors.ts';
 import { listDirectory } from '../../base/files/list-directory.ts';
 import { canBuildImages, makeImageCommand } from '../../base/installed/packages.ts';
 import { isInstalled, run } from '../../base/processes.ts';
@@ -15,6 +15,7 @@ import { isDiskFullMessage, isSystemError } from '../failure.ts';
 import { distributions, hostMirror, sourceLines } from '../mirror.ts';
 import type { Recipe } from '../recipe.ts';
 import { aptFailure } from './apt-failure.ts';
+import { type BuildMode, rootNamespaces } from './build-mode.ts';
 import { hookFailure, isReportLine } from './hook-failure.ts';
 import { prepareHooks } from './hooks.ts';
 import { withoutInitrd } from './kernel-tools.ts';
@@ -25,6 +26,7 @@ const uninteresting =
   /tempdir|signed-by|chosen format|chroot architecture|running (--\w+-|special )hook|^(done|success)/;
 
 interface BootstrapOptions {
+  readonly mode: BuildMode;
   readonly ids: readonly AccountId[];
   /**
    * mmdebstrap's TMPDIR; needs as much space as the root. Not used in a user namespace, where the files belong to other
@@ -33,6 +35,17 @@ interface BootstrapOptions {
   readonly temporaryDirectory: string;
   readonly onProgress: (detail: string) => void;
   readonly signal: AbortSignal;
+}
+
+/** Throws `FarmError` `program.missing`. */
+export async function requireMmdebstrap(): Promise<void> {
+  if (!canBuildImages() && !isInstalled('mmdebstrap'))
+    throw new FarmError(
+      'program.missing',
+      'building an image needs apt, which this server lacks',
+      `import a root instead, with the file that \`farm image kit\` writes on a Debian machine: ${makeImageCommand()}`,
+    );
+  await run('mmdebstrap', ['--version']);
 }
 
 /**
@@ -44,25 +57,16 @@ export async function bootstrap<T>(
   options: BootstrapOptions,
   consume: (tar: Readable) => Promise<T>,
 ): Promise<T> {
-  if (!canBuildImages() && !isInstalled('mmdebstrap'))
-    throw new FarmError(
-      'program.missing',
-      'building an image needs apt, which this server lacks',
-      `import a root instead, with the file that \`farm image kit\` writes on a Debian machine: ${makeImageCommand()}`,
-    );
-  await run('mmdebstrap', ['--version'], { signal: options.signal });
   // A busybox root lacks kmod, so the host must provide depmod.
   if (recipe.base === 'busybox') await run('depmod', ['--version'], { signal: options.signal });
-  const mode = await chooseMode();
+  const { mode } = options;
+  const isRoot = mode !== 'unshare';
   const args = bootstrapArguments(recipe, mode, prepareHooks(recipe, options.ids, options.temporaryDirectory));
-  const temporary = mode === 'root' ? { TMPDIR: options.temporaryDirectory } : {};
+  const temporary = isRoot ? { TMPDIR: options.temporaryDirectory } : {};
   options.signal.throwIfAborted();
   // As root, an interrupted mmdebstrap leaks mounts of /dev/shm, /sys and others, so give it private namespaces
   // (unshare mode already has them). `detached`, because on failure it sends SIGHUP to its process group.
-  const command =
-    mode === 'root'
-      ? ['unshare', '--mount', '--pid', '--fork', '--kill-child', '--mount-proc', 'mmdebstrap']
-      : ['mmdebstrap'];
+  const command = mode === 'root' ? ['unshare', ...rootNamespaces, 'mmdebstrap'] : ['mmdebstrap'];
   const child = spawn(command[0] ?? '', [...command.slice(1), ...args], {
     env: { ...process.env, ...temporary, ...withoutInitrd, SOURCE_DATE_EPOCH: String(recipe.epoch), LC_ALL: 'C.UTF-8' },
     stdio: ['ignore', 'pipe', 'pipe'],
@@ -71,7 +75,7 @@ export async function bootstrap<T>(
   // SIGKILL is safe when all its files are in our directory; otherwise let it clean up.
   const stop = (): void => {
     if (child.pid !== undefined && child.exitCode === null && child.signalCode === null)
-      process.kill(-child.pid, mode === 'root' ? 'SIGKILL' : 'SIGTERM');
+      process.kill(-child.pid, isRoot ? 'SIGKILL' : 'SIGTERM');
   };
   options.signal.addEventListener('abort', stop, { once: true });
   const stderrLines: string[] = [];
@@ -80,10 +84,7 @@ export async function bootstrap<T>(
   let isFull = false;
   let lastOutputAt = performance.now();
   const diskCheckTimer = setInterval(() => {
-    if (
-      performance.now() - lastOutputAt < maxSilenceMs ||
-      hasFreeSpace(mode === 'root' ? options.temporaryDirectory : tmpdir())
-    )
+    if (performance.now() - lastOutputAt < maxSilenceMs || hasFreeSpace(isRoot ? options.temporaryDirectory : tmpdir()))
       return;
     isFull = true;
     stop();
@@ -151,13 +152,13 @@ function hasFreeSpace(directory: string): boolean {
 /** Trailing stderr lines quoted on failure. */
 const quotedLines = 20;
 
-function bootstrapArguments(recipe: Recipe, mode: 'root' | 'unshare', hooks: readonly string[]): string[] {
+function bootstrapArguments(recipe: Recipe, mode: BuildMode, hooks: readonly string[]): string[] {
   const { base, distribution, suite } = recipe;
   const mirror = recipe.mirror ?? hostMirror(distribution, hostSources());
   // The image's own apt needs certificates to read such a repository later.
   const needsTls = base === 'packages' && recipe.repositories.some(({ url }) => url.startsWith('https:'));
   return [
-    `--mode=${mode}`,
+    ...(mode === 'chroot' ? ['--mode=root', '--skip=chroot/mount'] : [`--mode=${mode}`]),
     `--variant=${base === 'busybox' ? 'extract' : 'minbase'}`,
     '--format=tar',
     '--architectures=amd64',
@@ -196,20 +197,4 @@ export function hostSources(): string[] {
   const read = (path: string): string => unlessError(['ENOENT'], () => readFileSync(path, 'utf8')) ?? '';
   const names = listDirectory('/etc/apt/sources.list.d').filter((name) => /\.(list|sources)$/.test(name));
   return [read('/etc/apt/sources.list'), ...names.sort().map((name) => read(join('/etc/apt/sources.list.d', name)))];
-}
-
-/** Package scripts need root: either real root in a chroot, or a user namespace with subordinate ids. */
-async function chooseMode(): Promise<'root' | 'unshare'> {
-  if (process.geteuid?.() === 0) return 'root';
-  try {
-    await run('unshare', ['--user', '--map-auto', '--map-root-user', 'true']);
-    return 'unshare';
-  } catch (error) {
-    throw new FarmError(
-      'image.privilege',
-      `building an image requires root or a user namespace, which this user cannot create (${errorMessage(error)})`,
-      'run it with sudo; or apt-get install uidmap, and give the user a range of ids in /etc/subuid and /etc/subgid (subuid(5))',
-      error,
-    );
-  }
 }

@@ -20,7 +20,8 @@ import { RootWriter } from '../root/root-writer.ts';
 import { packSquashfs, requireSquashTools } from '../root/squash.ts';
 import { unpack } from '../root/unpack-root.ts';
 import { publicModulus } from '../sign.ts';
-import { bootstrap } from './bootstrap.ts';
+import { bootstrap, requireMmdebstrap } from './bootstrap.ts';
+import { type BuildMode, chooseBuildMode } from './build-mode.ts';
 import { finalizeImage } from './finalize.ts';
 import { dropFontCaches } from './font-caches.ts';
 import { filesForScripts, hostFiles, stagingDirectoryName } from './hooks.ts';
@@ -42,6 +43,8 @@ export interface BuildOptions {
   readonly signingKey?: KeyObject | undefined;
   /** If set, a startup snapshot of the agent is built. */
   readonly agent?: AgentProgram;
+  /** Tells how the packages will be installed. */
+  readonly onMode?: (mode: BuildMode) => void;
   readonly onProgress: OnProgress;
   readonly signal: AbortSignal;
 }
@@ -73,9 +76,13 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
   const { onProgress } = options;
   try {
     await requireSquashTools();
+    await requireMmdebstrap();
+    const mode = await chooseBuildMode();
+    options.onMode?.(mode);
     onProgress(steps[0]);
     const { aside, entries, attributes, lostAttributes, bytes } = await makeRoot(
       recipe,
+      mode,
       options.recordedIds?.(recipe.name) ?? [],
       building,
       onProgress,
@@ -102,7 +109,7 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
     );
     removeBuild(aside);
     const lacksSnapshot =
-      options.agent === undefined ? undefined : await buildAgentSnapshot(building, options.agent, options.signal);
+      options.agent === undefined ? undefined : await buildAgentSnapshot(building, options.agent, options.signal, mode);
     onProgress(steps[4]);
     const about = {
       name: recipe.name,
@@ -129,6 +136,7 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
 /** Populates root/ and root.mtree. `aside` is the staging directory for boot files. */
 async function makeRoot(
   recipe: Recipe,
+  mode: BuildMode,
   ids: readonly AccountId[],
   building: string,
   onProgress: OnProgress,
@@ -141,7 +149,7 @@ async function makeRoot(
   mkdirSync(temporaryDirectory);
   const { attributes, lost: lostAttributes } = await bootstrap(
     recipe,
-    { ids, temporaryDirectory, onProgress: (detail) => onProgress(steps[0], detail), signal },
+    { mode, ids, temporaryDirectory, onProgress: (detail) => onProgress(steps[0], detail), signal },
     (tar) =>
       unpack(tar, {
         route: (path) => {

@@ -1,11 +1,13 @@
 // Runs a command in an image version, in private namespaces, on an overlayfs over root.squashfs. Changes go to `upper`;
 // the version is never modified.
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { FarmError } from '../../base/errors.ts';
+import { missingCapabilities } from '../../base/installed/privileges.ts';
 import { shellProgram } from '../../base/shell.ts';
 import enterImage from '../../helpers/image/enter.sh' with { type: 'text' };
 import packImage from '../../helpers/image/pack.sh' with { type: 'text' };
@@ -118,6 +120,12 @@ export async function runInChroot(
   const why = setupOutput.trim() === '' ? `unshare exited with ${by ?? code}` : setupOutput.trim();
   if (code === badTargetStatus)
     throw new FarmError('image.bind', `image ${inside.image}: ${why}`, 'name another target, such as /mnt/files');
+  if (missingCapabilities(['CAP_SYS_ADMIN']).length > 0)
+    throw new FarmError(
+      'image.privilege',
+      'mounting an image needs CAP_SYS_ADMIN, which root lacks here',
+      'start the container with --privileged, or put the commands under scripts: in the recipe',
+    );
   throw new FarmError(
     'image.enter',
     `image ${inside.image} cannot be entered: ${why}`,

@@ -8,6 +8,7 @@ import { run } from '../../base/processes.ts';
 import { shellProgram } from '../../base/shell.ts';
 import buildSnapshot from '../../helpers/agent-snapshot.sh' with { type: 'text' };
 import { removeBuild } from '../publish.ts';
+import type { BuildMode } from './build-mode.ts';
 
 export interface AgentProgram {
   /** Path of the snapshot's entry script. */
@@ -27,23 +28,27 @@ export async function buildAgentSnapshot(
   building: string,
   { script, name }: AgentProgram,
   signal: AbortSignal,
+  mode: BuildMode = 'root',
 ): Promise<string | undefined> {
   const root = join(building, 'root');
   if (!existsSync(join(root, 'usr/bin/node'))) return undefined;
   const work = join(building, 'snapshot');
-  mkdirSync(work);
+  const files = join(work, 'tmp');
+  mkdirSync(files, { recursive: true });
   try {
-    copyFileSync(script, join(work, 'agent.cjs'));
+    copyFileSync(script, join(files, 'agent.cjs'));
     // Omit the code cache so that the snapshot works on any x86-64 CPU.
-    writeFileSync(join(work, 'config.json'), JSON.stringify({ builder: '/tmp/agent.cjs', withoutCodeCache: true }));
-    const user = process.geteuid?.() === 0 ? [] : ['--user', '--map-root-user'];
-    const namespaceArgs = [...user, '--mount', '--net', '--ipc', '--uts', '--pid', '--fork', '--kill-child'];
-    await run('unshare', [...namespaceArgs, 'sh', '-c', shellProgram(buildSnapshot), 'farm-snapshot', root, work], {
+    writeFileSync(join(files, 'config.json'), JSON.stringify({ builder: '/tmp/agent.cjs', withoutCodeCache: true }));
+    const user = mode === 'unshare' ? ['--user', '--map-root-user'] : [];
+    const unshare = ['unshare', ...user, '--mount', '--net', '--ipc', '--uts', '--pid', '--fork', '--kill-child'];
+    const program = ['sh', '-c', shellProgram(buildSnapshot), 'farm-snapshot', root, work, mode];
+    const [command = '', ...args] = mode === 'chroot' ? program : [...unshare, ...program];
+    await run(command, args, {
       signal: AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]),
       killSignal: 'SIGKILL', // unshare(1) ignores other signals while waiting
     });
-    makeWorldReadable(join(work, 'snapshot'), building);
-    renameSync(join(work, 'snapshot'), join(building, name));
+    makeWorldReadable(join(files, 'snapshot'), building);
+    renameSync(join(files, 'snapshot'), join(building, name));
     return undefined;
   } catch (error) {
     signal.throwIfAborted();

@@ -7,6 +7,7 @@ import type { Clock } from '../../base/clock.ts';
 import { diskOf } from '../../base/disk/disk-queue.ts';
 import { logsInOrder } from '../../base/disk/ordered-log.ts';
 import { errorMessage, FarmError, unlessError } from '../../base/errors.ts';
+import { missingCapabilities } from '../../base/installed/privileges.ts';
 import type { Log } from '../../base/log.ts';
 import { runToCompletion, type Steps } from '../../base/steps.ts';
 import { DiskSpace } from '../private/quota.ts';
@@ -54,14 +55,8 @@ function storageOf(type: number): Storage {
   return [overlayMagic, nfsMagic, fuseMagic].includes(type) ? 'indirect' : 'local';
 }
 
-/** CAP_CHOWN, CAP_DAC_OVERRIDE, CAP_FOWNER, CAP_FSETID and CAP_MKNOD (capability.h). */
-const requiredCapabilities = [0, 1, 3, 4, 27];
-
-/** Checks the effective capability set (proc(5)). */
 function hasFileCapabilities(): boolean {
-  const [, effective = '0'] = /^CapEff:\s*([0-9a-f]+)$/m.exec(readFileSync('/proc/self/status', 'latin1')) ?? [];
-  const capabilities = BigInt(`0x${effective}`);
-  return requiredCapabilities.every((bit) => ((capabilities >> BigInt(bit)) & 1n) === 1n);
+  return missingCapabilities(['CAP_CHOWN', 'CAP_DAC_OVERRIDE', 'CAP_FOWNER', 'CAP_FSETID', 'CAP_MKNOD']).length === 0;
 }
 
 /** Even root may lack the capabilities, and in a user namespace they cover only the mapped owners (user_namespaces(7)). */

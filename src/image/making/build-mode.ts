@@ -1,0 +1,52 @@
+// Finds out how this process can be root in the image that it builds, which the packages' scripts need.
+import { errorMessage, FarmError } from '../../base/errors.ts';
+import { type Capability, missingCapabilities } from '../../base/installed/privileges.ts';
+import { failureOf, run } from '../../base/processes.ts';
+
+/**
+ * `root` has namespaces of its own. `chroot` is for a root that may not create any, as in a container, and so mounts
+ * nothing. `unshare` is a user namespace with subordinate ids.
+ */
+export type BuildMode = 'root' | 'chroot' | 'unshare';
+
+/** The options of unshare(1) for the mode `root`. */
+export const rootNamespaces = ['--mount', '--pid', '--fork', '--kill-child', '--mount-proc'] as const;
+
+/** What dpkg and apt need. Docker and Podman grant them by default. */
+const capabilities: readonly Capability[] = [
+  'CAP_CHOWN',
+  'CAP_DAC_OVERRIDE',
+  'CAP_FOWNER',
+  'CAP_FSETID',
+  'CAP_SETGID',
+  'CAP_SETUID',
+  'CAP_SYS_CHROOT',
+];
+
+/** Throws `FarmError` `image.privilege`, which names what is missing. */
+export async function chooseBuildMode(): Promise<BuildMode> {
+  if (process.geteuid?.() !== 0) return requireUserNamespace();
+  const missing = missingCapabilities(capabilities);
+  if (missing.length > 0)
+    throw new FarmError(
+      'image.privilege',
+      `building an image needs ${missing.join(', ')}, which root lacks here`,
+      `start the container with: ${missing.map((name) => `--cap-add ${name}`).join(' ')}`,
+    );
+  return (await failureOf(run('unshare', [...rootNamespaces, 'true']))) === undefined ? 'root' : 'chroot';
+}
+
+async function requireUserNamespace(): Promise<'unshare'> {
+  try {
+    await run('unshare', ['--user', '--map-auto', '--map-root-user', 'true']);
+    return 'unshare';
+  } catch (error) {
+    const why = errorMessage(error).replace(/\s+/g, ' ');
+    throw new FarmError(
+      'image.privilege',
+      `building an image requires root or a user namespace, which this user cannot create (${why})`,
+      'run it with sudo, or as root in a container; or apt-get install uidmap, and give the user a range of ids in /etc/subuid and /etc/subgid (subuid(5))',
+      error,
+    );
+  }
+}
