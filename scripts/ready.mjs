@@ -35,7 +35,18 @@ export const bootPackages = [
 ];
 
 /** Programs that the unit tests start. */
-export const unitPackages = ['busybox-static', 'cpio', 'git', 'libarchive-tools', 'squashfs-tools'];
+export const unitPackages = [
+  'busybox-static',
+  'cpio',
+  'git',
+  'bzip2',
+  'libarchive-tools',
+  'openssl',
+  'python3',
+  'squashfs-tools',
+  'xz-utils',
+  'zstd',
+];
 
 /** Programs for the server of a sealed farm. */
 export const sealedPackages = ['nftables', 'wireguard-go', 'wireguard-tools'];
@@ -188,8 +199,8 @@ export const bootTestPackages = [
 
 /** Installs missing packages and builds. Without root, prints the apt command and exits with 2. */
 export function ready(packages) {
-  npmPackages();
   debianPackages([...buildPackages, ...packages]);
+  npmPackages();
   build();
 }
 

@@ -1,5 +1,5 @@
 // Vitest reporter that appends each failure to $FARM_TEST_FAILURES. scripts/test.mjs prints the file last, so that the
-// end of a long log says what failed. If $CI is set, a skipped test fails the run.
+// end of a long log says what failed. If $CI is set, a skipped test fails the run. Otherwise $FARM_TEST_SKIPS names it.
 import { appendFileSync } from 'node:fs';
 
 /** Limits of one error's text. */
@@ -19,19 +19,40 @@ export default class FailuresReporter {
       for (const test of module.children.allTests('failed')) {
         report(`${file} > ${test.fullName}`, test.result().errors ?? []);
       }
-      // A failed hook skips its tests too, and has been reported.
-      if (process.env['CI'] !== undefined && module.ok()) failSkipped(module);
     }
+    // A failed hook skips its tests too, and has been reported.
+    const skipped = modules.filter((module) => module.ok()).flatMap(skippedIn);
+    if (process.env['CI'] === undefined) reportSkipped(skipped);
+    else failSkipped(skipped);
     report('unhandled error', unhandled);
   }
 }
 
 /** @param {import('vitest/node').TestModule} module */
-function failSkipped(module) {
-  for (const test of module.children.allTests('skipped')) {
-    if (module.project.name !== 'long' && isTodo(test)) continue;
-    const where = `${module.relativeModuleId} > ${test.fullName}`;
-    const message = 'The test was skipped, which counts as a failure. Provide what its condition asks for.';
+function skippedIn(module) {
+  return [...module.children.allTests('skipped')].filter((test) => module.project.name === 'long' || !isTodo(test));
+}
+
+/** Returns what test/support/needs.ts has found missing. @param {import('vitest/node').TestCase} test */
+function lackOf(test) {
+  return /** @type {{ lacks?: string }} */ (test.meta()).lacks ?? 'what the condition in the file asks for';
+}
+
+/** Lists the files for each thing that is missing. @param {readonly import('vitest/node').TestCase[]} skipped */
+function reportSkipped(skipped) {
+  for (const lack of new Set(skipped.map(lackOf))) {
+    const files = skipped.filter((test) => lackOf(test) === lack).map(({ module }) => module.relativeModuleId);
+    const head = `  ${files.length} ${files.length === 1 ? 'test needs' : 'tests need'} ${lack}:\n`;
+    const lines = [...new Set(files)].sort().map((file) => `    ${file}\n`);
+    appendFileSync(process.env['FARM_TEST_SKIPS'] ?? '/dev/null', head + lines.join(''));
+  }
+}
+
+/** @param {readonly import('vitest/node').TestCase[]} skipped */
+function failSkipped(skipped) {
+  for (const test of skipped) {
+    const where = `${test.module.relativeModuleId} > ${test.fullName}`;
+    const message = `The test was skipped, which counts as a failure. Provide ${lackOf(test)}.`;
     console.error(`${where}: ${message}`);
     report(where, [{ message }]);
     process.exitCode = 1;

@@ -1,4 +1,5 @@
-// Runs the static checks and the named parts of the test suite (default: unit), then prints the slowest test files.
+// Runs the static checks and the named parts of the test suite (default: unit), then prints the slowest test files
+// and the tests that this machine cannot run.
 //
 // Usage: npm test -- [unit] [released] [bench] [interop] [boot] [node22] [node24] [node26]
 import { spawn } from 'node:child_process';
@@ -8,6 +9,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { smokes } from '../bench/smokes.mjs';
 import { bundle } from '../bench/support/bundle.mjs';
+import { lacking } from './abilities.mjs';
 import { oneOf, readOptions } from './options.mjs';
 import { installNode } from './other-node.mjs';
 import {
@@ -35,20 +37,41 @@ const parts = {
   boot: bootTestPackages,
 };
 
+/** What a part needs as a whole. Unit tests are left out one by one. @type {Record<string, import('./abilities.mjs').Ability[]>} */
+const privileges = {
+  released: ['namespaces'],
+  bench: ['namespaces'],
+  interop: ['namespaces'],
+  boot: ['namespaces', 'tun'],
+};
+
 const { positionals } = readOptions(import.meta.url, {}, { max: Infinity, check: oneOf(...Object.keys(parts)) });
 const wanted = positionals.length === 0 ? ['unit'] : positionals;
+
+const missing = lacking(wanted.flatMap((name) => privileges[name] ?? []));
+if (missing.length > 0) {
+  const names = wanted.filter((name) => lacking(privileges[name] ?? []).length > 0);
+  const remedy = process.getuid?.() === 0 ? 'start the container with --privileged' : 'run the command as root';
+  console.error(`The tests of ${names.join(', ')} need ${missing.join(', and ')}.`);
+  console.error(`For them, ${remedy}. The checks and unit tests run here:\n\n  npm test\n`);
+  process.exit(2);
+}
+ready([...checkPackages, ...wanted.flatMap((name) => parts[name])]);
 
 const folder = mkdtempSync(join(tmpdir(), 'farm-test-'));
 const times = join(folder, 'times');
 writeFileSync(times, '');
 const failures = join(folder, 'failures');
 writeFileSync(failures, '');
+const skips = join(folder, 'skips');
+writeFileSync(skips, '');
 // With NODE_EXTRA_CA_CERTS, Node.js parses all certificates at each start, which triples its time. Only npm needs them.
 const { NODE_EXTRA_CA_CERTS, ...inherited } = process.env;
 const env = {
   ...inherited,
   FARM_TEST_TIMES: times,
   FARM_TEST_FAILURES: failures,
+  FARM_TEST_SKIPS: skips,
   FARM_TEST_CA_CERTS: NODE_EXTRA_CA_CERTS,
 };
 /** @type {Set<import('node:child_process').ChildProcess>} */
@@ -57,6 +80,8 @@ const running = new Set();
 const failed = [];
 process.on('exit', () => {
   process.stdout.write(timesTable(readTimes(times), Date.now()));
+  const leftOut = readFileSync(skips, 'utf8');
+  if (leftOut !== '') process.stdout.write(`\nLeft out, because of what this machine or user lacks:\n${leftOut}`);
   if (failed.length > 0) console.log(`\nFailed:\n${failed.join('\n')}\n\n${readFileSync(failures, 'utf8')}`);
   rmSync(folder, { recursive: true });
 });
@@ -67,8 +92,6 @@ for (const signal of /** @type {const} */ (['SIGINT', 'SIGTERM'])) {
     process.exit(2);
   });
 }
-
-ready([...checkPackages, ...wanted.flatMap((name) => parts[name])]);
 
 await runInParallel('checks', [
   { name: 'biome', words: ['npx', '--no-install', 'biome', 'check', '--error-on-warnings'] },

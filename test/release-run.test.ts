@@ -137,13 +137,16 @@ describe('a run', { timeout: 120_000 }, () => {
   });
 });
 
-test('in CI a skipped test fails the run, and a long form is not counted as one', { timeout: 120_000 }, () => {
+test('a skipped test fails CI and is named elsewhere, and a long form is not counted as one', {
+  timeout: 120_000,
+}, () => {
   const sample = `import { describeInLongForm, itInLongForm } from '${project}/test/support/long-form.ts';
     it('runs', () => {});
     const never = () => expect.unreachable();
     describe('only long tests', () => { beforeAll(never); itInLongForm.each([1])('is long', never); });
     describeInLongForm('a long suite', () => { beforeAll(never); describe('a part', () => it('is long', never)); });
     describe.skipIf(true)('a suite', () => it('lacks a program', () => {}));
+    describe('a privileged suite', { skip: true, meta: { lacks: 'a crown' } }, () => it.each([1, 2])('rules', never));
     it('gives up', ({ skip }) => skip());`;
   writeFileSync(join(top, 'sample.test.js'), sample);
   const vitest = join(project, 'node_modules/vitest/vitest.mjs');
@@ -152,6 +155,12 @@ test('in CI a skipped test fails the run, and a long form is not counted as one'
   expect(spawnSync(process.execPath, args, { cwd: top, env }).status).toBe(1);
   expect(read('failures').match(/^\S.*/gm)).toEqual([
     'sample.test.js > a suite > lacks a program',
+    'sample.test.js > a privileged suite > rules',
+    'sample.test.js > a privileged suite > rules',
     'sample.test.js > gives up',
   ]);
+  expect(
+    spawnSync(process.execPath, args, { cwd: top, env: { FARM_TEST_SKIPS: join(top, '.farm/skips') } }).status,
+  ).toBe(0);
+  expect(read('skips')).toContain('  2 tests need a crown:\n    sample.test.js\n');
 });

@@ -8,9 +8,9 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { quickTools, startToolServer } from '../../src/agent/tools/tool-server.ts';
 import { hpcJob } from '../support/hpc-cluster.ts';
 import { type ToolWorld, toolEnvironment } from '../support/hpc-tools.ts';
+import { needs } from '../support/needs.ts';
 
 const script = readFileSync(new URL('../../templates/root/usr/lib/farm/start', import.meta.url), 'utf8');
-const isRoot = process.getuid?.() === 0;
 let place: string;
 let environment: ToolWorld;
 let close: () => void;
@@ -80,7 +80,7 @@ test("mps lists its user's processes, even if the reader stops early", async () 
   expect(await start('{ sleep 0.2; mps ax; echo $? >&2; } | true').ended).toMatchObject({ complaint: '0\n' });
 });
 
-test.runIf(isRoot)('a tool has the permissions of its user', async () => {
+test('a tool has the permissions of its user', needs('root'), async () => {
   expect(await start('mosctl stay', 1000).ended).toMatchObject({
     status: 2,
     complaint: expect.stringContaining('only root may write /hpc/admin/stay'),
@@ -88,7 +88,7 @@ test.runIf(isRoot)('a tool has the permissions of its user', async () => {
   expect((await start('mosctl status; mosctl stay; mosctl status').ended).out).toBe('up\nup stay\n');
 });
 
-test.runIf(isRoot)('a waiting tool exits with 1 on Ctrl-C, and with 2 when the agent stops', async () => {
+test('a waiting tool exits with 1 on Ctrl-C, and with 2 when the agent stops', needs('root'), async () => {
   Object.assign(environment.cluster, { bring() {}, abroad: () => 1 });
   const [interrupted, left] = [start('exec mosctl bring'), start('exec mosctl bring')];
   await expect

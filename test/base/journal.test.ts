@@ -15,6 +15,7 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { Journal, readJournal } from '../../src/base/journal/journal.ts';
+import { needs } from '../support/needs.ts';
 
 function open(path: string): { journal: Journal<number>; replayed: number[] } {
   const replayed: number[] = [];
@@ -196,22 +197,19 @@ describe('a journal', () => {
     expect([...readJournal(path)]).toEqual([2, 3]);
   });
 
-  it.runIf(process.geteuid?.() === 0)(
-    'written by root belongs to the directory’s owner, whether new or compacted',
-    async () => {
-      const path = newPath();
-      chownSync(dirname(path), 64_123, 64_124);
-      const owner = (): readonly number[] => [statSync(path).uid, statSync(path).gid];
-      const { journal } = open(path);
-      const owners = [owner()];
-      journal.compact([1]);
-      owners.push(owner());
-      await journal.compactIncrementally([2]);
-      owners.push(owner());
-      await journal.close();
-      expect(owners).toEqual(Array.from({ length: 3 }, () => [64_123, 64_124]));
-    },
-  );
+  it('written by root belongs to the directory’s owner, whether new or compacted', needs('root'), async () => {
+    const path = newPath();
+    chownSync(dirname(path), 64_123, 64_124);
+    const owner = (): readonly number[] => [statSync(path).uid, statSync(path).gid];
+    const { journal } = open(path);
+    const owners = [owner()];
+    journal.compact([1]);
+    owners.push(owner());
+    await journal.compactIncrementally([2]);
+    owners.push(owner());
+    await journal.close();
+    expect(owners).toEqual(Array.from({ length: 3 }, () => [64_123, 64_124]));
+  });
 
   it('syncs once for all callers that wait', async () => {
     const path = newPath();

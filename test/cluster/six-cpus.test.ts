@@ -15,6 +15,7 @@ import {
 import { featuresOfFxsaveJob, featuresOfLimitedJob } from '../../src/cluster/xsave.ts';
 import { cpuFindings } from '../../src/farm/explain/doctor-cpus.ts';
 import { CommonInstructions } from '../../src/farm/machines/common-instructions.ts';
+import { needs } from '../support/needs.ts';
 
 const shared = `3dnowprefetch abm adx aes avx avx2 bmi1 bmi2 clflush cmov cx16 cx8 f16c fma fpu fsgsbase
     fxsr lahf_lm mmx movbe pclmulqdq pni popcnt rdrand rdseed rdtscp sse sse2 sse4_1 sse4_2
@@ -74,15 +75,11 @@ test('without the tunable it may move in 25, since glibc uses AVX-512 on Zen 5',
   expect(await directionsOf(await startWith(''))).toBe(25);
 });
 
-// Only root can read /proc/PID/map_files.
-test.skipIf(process.getuid?.() !== 0)(
-  'it may rely on tzcnt whatever the tunable says, if its home has that',
-  async () => {
-    const pid = await startWith(portableTunables);
-    expect(mayRelyOnTzcnt(await featuresOfAdopted(pid, zen1))).toBe(true);
-    expect(mayRelyOnTzcnt(await featuresOfAdopted(pid, ['sse2']))).toBe(false);
-  },
-);
+test('it may rely on tzcnt whatever the tunable says, if its home has that', needs('mappedFiles'), async () => {
+  const pid = await startWith(portableTunables);
+  expect(mayRelyOnTzcnt(await featuresOfAdopted(pid, zen1))).toBe(true);
+  expect(mayRelyOnTzcnt(await featuresOfAdopted(pid, ['sse2']))).toBe(false);
+});
 
 test('CPUs that only glibc finds alike get a tunable, with which self-contained awk moves', () => {
   const allowed = dispatchFeaturesIn(zen3);

@@ -10,6 +10,7 @@ import { portableTunables, tunablesFor } from '../../src/cluster/cpu-features.ts
 import type { JobSpec } from '../../src/cluster/messages/job-spec.ts';
 import { featuresOfFxsaveJob, featuresOfLimitedJob } from '../../src/cluster/xsave.ts';
 import { versions } from '../support/fake-node.ts';
+import { needs } from '../support/needs.ts';
 
 const core2 = ['ssse3'];
 const penryn = [...core2, 'xsave'];
@@ -42,12 +43,12 @@ test.each([
   expect(versionMismatch(node(cpu), node(job))).toBeUndefined();
 });
 
-// Only root can read /proc/PID/map_files.
-test.skipIf(process.getuid?.() !== 0).each([
+test.each([
   ['may', portableTunables, undefined],
   ['may not', tunablesFor(penryn), expect.stringContaining('XSAVE')],
 ])(
   'a real process with arbitrary code %s migrate to a larger XSAVE area, depending on its tunable',
+  needs('mappedFiles'),
   async (_, tunables, expected) => {
     const child = spawn(process.execPath, ['-e', 'console.log(); process.stdin.resume()'], {
       env: { GLIBC_TUNABLES: tunables },

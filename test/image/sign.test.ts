@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { imagesSource } from '../../src/image/recipe.ts';
 import { generateImageKey, publicModulus, readImageKey, signBytes, signFile } from '../../src/image/sign.ts';
-import { isRoot } from '../tree/disk/fixture.ts';
+import { needs } from '../support/needs.ts';
 
 let directory: string;
 beforeAll(() => {
@@ -30,7 +30,7 @@ describe('the image key', () => {
     expect(() => generateImageKey(join(directory, 'key'))).toThrow(/EEXIST/);
   });
 
-  test.runIf(isRoot)("belongs to the directory's owner when root creates it, so the server can sign", () => {
+  test("belongs to the directory's owner when root creates it, so the server can sign", needs('root'), () => {
     const state = join(directory, 'state');
     mkdirSync(state);
     chownSync(state, 1234, 5678);

@@ -14,7 +14,7 @@ const scratch = mkdtempSync(join(tmpdir(), 'farm-docs-'));
 afterAll(() => rmSync(scratch, { recursive: true }));
 
 const elsewhere: readonly (readonly [RegExp, string])[] = [
-  [/^npm run (demo|test:all)/, 'boots machines: test/machines/lab.test.ts'],
+  [/^npm (run demo|test)/, 'takes minutes: test/long/container.test.ts'],
   [/ \/usr\/local\/(lib\/node_modules|bin)\/farm/, 'changes this machine: test/interop/node-versions.test.ts'],
   [/^npm install/, 'changes this machine: test/machines/installs.test.ts'],
   [/^farm image build/, 'takes minutes: test/machines/image.test.ts; what goes on from it has a made one'],

@@ -26,13 +26,14 @@ import { type ImageEntry, imageBase } from '../../src/tree/image-base.ts';
 import { OpenFiles } from '../../src/tree/open-files.ts';
 import { LayeredTree } from '../../src/tree/private/layered-tree.ts';
 import { PrivateStore } from '../../src/tree/private/private-store.ts';
+import { can } from '../support/needs.ts';
 import { testKey } from '../support/nfs-farm.ts';
 import { environmentOwner, nfsFixture } from '../support/nfs-fixture.ts';
 import type { Fattr, Nfs3Client } from '../support/nfs3-client.ts';
 import { type Path, PlainDirectory, type PlainObject } from '../support/plain-directory.ts';
 import { client, testDisk } from './fixtures.ts';
 
-const isRoot = process.getuid?.() === 0;
+const isRoot = can('root');
 /** A file system in memory if there is one, because the speed of the disk does not matter here. */
 const scratch = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
 

@@ -7,6 +7,7 @@ import { readSettings } from '../../../src/agent/settings/settings.ts';
 import { ipv4, parseIpv4 } from '../../../src/base/addresses.ts';
 import { parseMap } from '../../../src/cluster/map/map.ts';
 import { expandMap } from '../../../src/cluster/map/nodes.ts';
+import { needs } from '../../support/needs.ts';
 
 const [outside] = Object.values(networkInterfaces()).flatMap((infos) =>
   (infos ?? []).flatMap(({ family, address }) => (family === 'IPv4' && !address.startsWith('127.') ? [address] : [])),
@@ -51,7 +52,7 @@ describe('this machine', () => {
     expect(identifySelf(map('4 127.0.0.1 1'), renamed, 'map')).toEqual({ id: 4, address: '127.0.0.1' });
   });
 
-  test.skipIf(outside === undefined)('is found by its network address if nothing was configured', () => {
+  test('is found by its network address if nothing was configured', needs('nic'), () => {
     expect(identifySelf(map(`9 ${outside} 1`), readSettings(none), 'map')).toEqual({ id: 9, address: outside });
   });
 

@@ -21,7 +21,7 @@ import { imageCommand } from '../../../src/cli/images/image.ts';
 import { openBuildDirectory, removeBuild } from '../../../src/image/publish.ts';
 import { generateImageKey } from '../../../src/image/sign.ts';
 import { makeImage } from '../../support/made-image.ts';
-import { isRoot } from '../../tree/disk/fixture.ts';
+import { needs } from '../../support/needs.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'farm-image-'));
 const images = join(directory, 'images');
@@ -186,7 +186,7 @@ describe('farm image use and rollback', () => {
   });
 });
 
-describe.runIf(isRoot)('farm image exec', () => {
+describe('farm image exec', needs('root'), () => {
   it('refuses to run a command whose changes cannot be saved, except with --discard', async () => {
     mkdirSync(join(directory, 'state'));
     generateImageKey(join(directory, 'state/image-key'));

@@ -5,8 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { callServer, isServed } from '../../../src/farm/edit/control-client.ts';
-import { readKey } from '../../../src/farm/edit/key-file.ts';
-import { isRoot } from '../../tree/disk/fixture.ts';
+import { asOrdinaryUser } from '../../support/as-ordinary-user.ts';
 
 let farm: string;
 const socket = (): string => join(farm, 'state/control.sock');
@@ -45,18 +44,17 @@ it('a command says that the server and its key belong to another user, not that 
   writeFileSync(join(farm, 'state/key'), 'ab'.repeat(32));
   chmodSync(farm, 0o755);
   chmodSync(join(farm, 'state'), 0);
-  if (isRoot) process.seteuid?.(65_534);
+  const source = `
+    import { callServer, isServed } from '../../../src/farm/edit/control-client.ts';
+    import { readKey } from '../../../src/farm/edit/key-file.ts';
+    const farm = ${JSON.stringify(farm)};
+    for (const call of [() => callServer(farm, '/ctl', 1000, '{}'), () => isServed(farm), async () => readKey(farm)])
+      await call().catch(({ code, hint }) => console.log(code, hint));`;
   try {
-    await expect(callServer(farm, '/ctl', 1000, '{}')).rejects.toMatchObject({
-      code: 'serve.denied',
-      hint: expect.stringContaining('as root'),
-    });
-    await expect(isServed(farm)).rejects.toMatchObject({ code: 'serve.denied' });
-    expect(() => readKey(farm)).toThrow(
-      expect.objectContaining({ code: 'key.missing', hint: expect.stringContaining('as root') }),
+    expect(asOrdinaryUser(import.meta.dirname, source)).toMatch(
+      /^serve\.denied .*as root.*\nserve\.denied .*\nkey\.missing .*as root.*\n$/,
     );
   } finally {
-    if (isRoot) process.seteuid?.(0);
     chmodSync(join(farm, 'state'), 0o700);
     server.close();
   }

@@ -26,9 +26,9 @@ import { NodeViews } from '../../../src/farm/roots/views.ts';
 import { wipePrivate } from '../../../src/farm/roots/wipe-private.ts';
 import { formatMtree } from '../../../src/image/formats/mtree.ts';
 import type { Tree } from '../../../src/tree/tree.ts';
+import { needs } from '../../support/needs.ts';
 import { nfsFixture } from '../../support/nfs-fixture.ts';
 import { Nfs3Client } from '../../support/nfs3-client.ts';
-import { isRoot } from '../../tree/disk/fixture.ts';
 
 const clock = { now: () => 1_800_000_000_000 };
 const n1 = ipv4('10.11.0.10');
@@ -133,7 +133,7 @@ it('a call that was waiting at shutdown does not open its tree again', async () 
 });
 
 describe('the reserve', () => {
-  it.skipIf(!isRoot)('is left free by shared paths too', async () => {
+  it('is left free by shared paths too', needs('root'), async () => {
     const { directory, live, mounted } = openFarm();
     writeFileSync(join(directory, 'farm.yaml'), `${yaml('')}reserve: 1000t\n`);
     await live.reload();

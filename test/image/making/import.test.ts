@@ -11,7 +11,7 @@ import { rootSource } from '../../../src/image/root/root-source.ts';
 import type { Kind } from '../../../src/tree/tree.ts';
 import { makeBootableRoot } from '../../support/bootable-root.ts';
 import { makeImage } from '../../support/made-image.ts';
-import { isRoot } from '../../tree/disk/fixture.ts';
+import { needs } from '../../support/needs.ts';
 
 describe('a program in a root', () => {
   const entry = (kind: Kind, target?: string) => ({ kind, target });
@@ -83,7 +83,7 @@ describe('an imported root', { timeout: 60_000 }, () => {
     expect(paths(await imported(tar))).toEqual(expect.arrayContaining(['dev', 'proc', 'run', 'sys', 'tmp']));
   });
 
-  it.runIf(isRoot)('is readable by the owner of images/, regardless of importing user and umask', async () => {
+  it('is readable by the owner of images/, regardless of importing user and umask', needs('root'), async () => {
     chownSync(images, 1234, 5678);
     const umask = process.umask(0o077);
     const directory = await imported(top).finally(() => process.umask(umask));

@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { blobStoreName, cacheBlob } from '../../../src/image/oci/blob-store.ts';
-import { isRoot } from '../../tree/disk/fixture.ts';
+import { needs } from '../../support/needs.ts';
 
-it.runIf(isRoot)('blobs pulled by root belong to the owner of images/', () => {
+it('blobs pulled by root belong to the owner of images/', needs('root'), () => {
   const images = mkdtempSync(join(tmpdir(), 'farm-blobs-'));
   const store = join(images, blobStoreName);
   chownSync(images, 1234, 5678);

@@ -4,14 +4,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { RootWriter } from '../../../src/image/root/root-writer.ts';
-import { isRoot } from '../../tree/disk/fixture.ts';
+import { needs } from '../../support/needs.ts';
 
 const shadow = 42;
 
-it.runIf(isRoot).each([
+it.each([
   ['their true owners', 0, { uid: 0, gid: shadow }, 0o040],
   ['the user who has images/, who can read them all', 1234, { uid: 1234, gid: 1234 }, 0o640],
-])('files that root writes belong to %s', async (_what, user, owner, mode) => {
+])('files that root writes belong to %s', needs('root'), async (_what, user, owner, mode) => {
   const images = mkdtempSync(join(tmpdir(), 'farm-root-'));
   chownSync(images, user, user);
   mkdirSync(join(images, 'debian/build'), { recursive: true });

@@ -20,6 +20,7 @@ import { PrivateStore } from '../../../src/tree/private/private-store.ts';
 import type { Tree } from '../../../src/tree/tree.ts';
 import { seeded } from '../../support/balance-simulation.ts';
 import { MemoryTree } from '../../support/memory-tree.ts';
+import { needs } from '../../support/needs.ts';
 import { fullAccess, singleExport } from '../../support/nfs-farm.ts';
 import { type NfsFixture, nfsFixture } from '../../support/nfs-fixture.ts';
 import {
@@ -33,7 +34,7 @@ import {
   summary,
 } from '../../support/nfs-serial-order.ts';
 import type { Fattr } from '../../support/nfs3-client.ts';
-import { isRoot, onDisk } from '../../tree/disk/fixture.ts';
+import { onDisk } from '../../tree/disk/fixture.ts';
 import { client as node, testDisk, testImage } from '../../tree/fixtures.ts';
 
 const { FARM_SEED = 1, FARM_RUNS = 5 } = process.env;
@@ -162,12 +163,12 @@ async function sendTogether(client: LabelledClient, calls: readonly Call[], rand
 }
 
 describe.for([
-  { name: 'a shared tree', canRun: isRoot, open: async () => taggedDiskTree(await diskTree(), node) },
-  { name: 'a tree of /mfs', canRun: isRoot, open: diskTree },
-  { name: 'a tree of /mfs on tmpfs', canRun: isRoot, open: () => diskTree('/dev/shm') },
-  { name: 'a private tree', canRun: true, open: privateTree },
-])('in $name', ({ canRun, open }) => {
-  test.runIf(canRun).each(seeds)('simultaneous calls act as in some serial order (seed %i)', async (seed) => {
+  { name: 'a shared tree', options: needs('root'), open: async () => taggedDiskTree(await diskTree(), node) },
+  { name: 'a tree of /mfs', options: needs('root'), open: diskTree },
+  { name: 'a tree of /mfs on tmpfs', options: needs('root'), open: () => diskTree('/dev/shm') },
+  { name: 'a private tree', options: {}, open: privateTree },
+])('in $name', ({ options, open }) => {
+  test.each(seeds)('simultaneous calls act as in some serial order (seed %i)', options, async (seed) => {
     const random = seeded(seed);
     const doneCalls = new CompletedCalls(join(scratchDirectory(), 'done'), silentLog);
     onTestFinished(() => doneCalls.close());
@@ -194,7 +195,7 @@ describe.for([
     }
   });
 
-  test.runIf(canRun)('simultaneous writes do not exceed a quota', async () => {
+  test('simultaneous writes do not exceed a quota', options, async () => {
     const { client, root } = nfsFixture(await open());
     const files = await Promise.all(
       Array.from({ length: 12 }, (_, index) => client.create(root, `f${index}`, { uid: limitedUid })),
@@ -209,7 +210,7 @@ describe.for([
   });
 });
 
-test.runIf(isRoot)('calls exclude each other in a tree that has two owners, as in /mfs', async () => {
+test('calls exclude each other in a tree that has two owners, as in /mfs', needs('root'), async () => {
   const tree = await diskTree();
   const view = () => ({ tree, access: fullAccess, joined: 1 });
   const { client, handles } = nfsFixture(tree, { ...singleExport(tree), view });

@@ -5,9 +5,10 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { silentLog } from '../../../src/base/log.ts';
 import { CompletedCalls } from '../../../src/protocols/nfs/completed-calls.ts';
 import { statusNumbers as nfs } from '../../../src/protocols/nfs/status.ts';
+import { needs } from '../../support/needs.ts';
 import { type NfsFixture, nfsFixture } from '../../support/nfs-fixture.ts';
 import { Nfs3Client } from '../../support/nfs3-client.ts';
-import { isRoot, onDisk, openDiskFixture } from '../../tree/disk/fixture.ts';
+import { onDisk, openDiskFixture } from '../../tree/disk/fixture.ts';
 
 type Creation = (client: Nfs3Client, root: Buffer) => Promise<{ status: number }>;
 type Meanwhile = (path: string, server: NfsFixture) => unknown;
@@ -43,7 +44,7 @@ async function retransmitted(creation: Creation, meanwhile?: Meanwhile) {
   return { status, uid, gid, mode: mode & 0o7777 };
 }
 
-describe.runIf(isRoot)('a retransmission', () => {
+describe('a retransmission', needs('root'), () => {
   test.each([
     ['CREATE', guarded, 0o464],
     ['an exclusive CREATE', exclusive, 0o600],

@@ -4,13 +4,10 @@ import { chownSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:f
 import { join } from 'node:path';
 import { buildSync } from 'esbuild';
 import { expect, onTestFinished, test } from 'vitest';
-import { isRoot, onDisk } from './fixture.ts';
+import { needs } from '../../support/needs.ts';
+import { onDisk } from './fixture.ts';
 
-test.runIf(isRoot).for([
-  ['setpriv', '--bounding-set=-dac_override,-dac_read_search'],
-  ['unshare', '--map-root-user'],
-] as const)('a root that %s has confined serves a directory that it may only search', ([program, option], { skip }) => {
-  if (spawnSync(program, [option, 'true']).status !== 0) skip();
+function expectServed(program: string, option: string): void {
   const top = mkdtempSync(join(onDisk, 'farm-test-'));
   onTestFinished(() => rmSync(top, { recursive: true }));
   const home = join(top, 'tree/home');
@@ -27,4 +24,12 @@ test.runIf(isRoot).for([
   buildSync({ stdin, outfile, bundle: true, platform: 'node', format: 'esm' });
   const { stdout, stderr } = spawnSync(program, [option, process.execPath, outfile], { cwd: top, encoding: 'utf8' });
   expect(stdout, stderr).toBe('4\n');
+}
+
+test('a root without CAP_DAC_OVERRIDE serves a directory that it may only search', needs('root'), () => {
+  expectServed('setpriv', '--bounding-set=-dac_override,-dac_read_search');
+});
+
+test('the root of a user namespace serves a directory that it may only search', needs('root', 'userNamespaces'), () => {
+  expectServed('unshare', '--map-root-user');
 });

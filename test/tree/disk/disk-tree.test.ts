@@ -34,6 +34,7 @@ import { openDiskTree } from '../../../src/tree/disk/open-disk-tree.ts';
 import { RecentInodes } from '../../../src/tree/disk/recent-inodes.ts';
 import { TagIndexes } from '../../../src/tree/disk/tag-indexes.ts';
 import type { NewObject, Timestamp } from '../../../src/tree/tree.ts';
+import { asOrdinaryUser } from '../../support/as-ordinary-user.ts';
 import { at, type Environment, isRoot, openDiskFixture, text, treeErrorCode } from './fixture.ts';
 
 let environment: Environment;
@@ -641,17 +642,10 @@ describe('opening fails', () => {
   });
 
   it('a tree cannot be opened without permission to change owners', () => {
-    if (isRoot) process.seteuid?.(65_534);
-    try {
-      expect(() =>
-        openDiskTree({
-          directory: environment.directory,
-          state: join(environment.outside, 's'),
-          clock: { now: () => 0 },
-        }),
-      ).toThrow('only root can share');
-    } finally {
-      if (isRoot) process.seteuid?.(0);
-    }
+    const options = JSON.stringify({ directory: '/', state: join(environment.outside, 's') });
+    const source = `
+      import { openDiskTree } from '../../../src/tree/disk/open-disk-tree.ts';
+      try { openDiskTree({ ...${options}, clock: Date }); } catch (error) { console.log(error.message); }`;
+    expect(asOrdinaryUser(import.meta.dirname, source)).toContain('only root can share');
   });
 });

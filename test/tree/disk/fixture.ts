@@ -6,9 +6,10 @@ import { whenReady } from '../../../src/base/disk/waiting-call.ts';
 import type { DiskTree } from '../../../src/tree/disk/disk-tree.ts';
 import { openDiskTree } from '../../../src/tree/disk/open-disk-tree.ts';
 import { type ObjectId, type Tree, TreeError } from '../../../src/tree/tree.ts';
+import { can } from '../../support/needs.ts';
 
 /** Tests that change ownership require root. */
-export const isRoot = process.geteuid?.() === 0;
+export const isRoot = can('root');
 
 const tmpfsMagic = 0x01021994;
 /** A directory for temporary files in which a tree defers its reads, as it does not on tmpfs. */

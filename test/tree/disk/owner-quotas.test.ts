@@ -8,6 +8,7 @@ import type { DiskTree } from '../../../src/tree/disk/disk-tree.ts';
 import { openDiskTree } from '../../../src/tree/disk/open-disk-tree.ts';
 import { countUsage } from '../../../src/tree/disk/owner-usage.ts';
 import { TreeError } from '../../../src/tree/tree.ts';
+import { needs } from '../../support/needs.ts';
 import { isRoot } from './fixture.ts';
 
 const { uid } = userInfo();
@@ -120,7 +121,7 @@ test('a quota set while the tree is open counts earlier writes', async () => {
   expect(await outcome(() => create('c'))).toBe('DQUOT');
 });
 
-test.runIf(isRoot)('a chowned file counts against its new owner, and other users are not limited', async () => {
+test('a chowned file counts against its new owner, and other users are not limited', needs('root'), async () => {
   limits.set(1001, 100 * KiB);
   await open(undefined);
   await create('a');

@@ -27,6 +27,7 @@ import { PrivateStore } from '../../../src/tree/private/private-store.ts';
 import { type DiskSpace, type Quota, unlimited } from '../../../src/tree/private/quota.ts';
 import { readPrivate } from '../../../src/tree/private/read-private.ts';
 import { type ObjectId, type Tree, TreeError, type TreeErrorCode } from '../../../src/tree/tree.ts';
+import { needs } from '../../support/needs.ts';
 import { client, temporaryDirectory, testDisk, testImage } from '../fixtures.ts';
 
 const layout = { 'etc/': '', 'etc/hosts': 'localhost', 'bin/': '', 'bin/sh': 'a shell', 'bin/dash': '= bin/sh' };
@@ -74,22 +75,19 @@ const overlay = (path: string, content: string): OverlayFile => ({
   body: { kind: 'bytes', bytes: Buffer.from(content) },
 });
 
-it.runIf(process.geteuid?.() === 0)(
-  'node files stored by root belong to the owner of the parent directory',
-  async () => {
-    const top = temporaryDirectory();
-    chownSync(top, 64_123, 64_124);
-    const { store, tree } = open(join(top, 'private/n1'), testImage('test/000000000001', layout));
-    await tree.write(await tree.create(tree.root, 'f', { kind: 'file' }, {}), 0, Buffer.from('new'));
-    await tree.write(at(tree, 'etc/hosts'), 0, Buffer.from('copied up'));
-    await store.close();
-    const made = readdirSync(top, { recursive: true, encoding: 'utf8' });
-    expect(made).toHaveLength(6);
-    expect(
-      made.filter((path) => statSync(join(top, path)).uid !== 64_123 || statSync(join(top, path)).gid !== 64_124),
-    ).toEqual([]);
-  },
-);
+it('node files stored by root belong to the owner of the parent directory', needs('root'), async () => {
+  const top = temporaryDirectory();
+  chownSync(top, 64_123, 64_124);
+  const { store, tree } = open(join(top, 'private/n1'), testImage('test/000000000001', layout));
+  await tree.write(await tree.create(tree.root, 'f', { kind: 'file' }, {}), 0, Buffer.from('new'));
+  await tree.write(at(tree, 'etc/hosts'), 0, Buffer.from('copied up'));
+  await store.close();
+  const made = readdirSync(top, { recursive: true, encoding: 'utf8' });
+  expect(made).toHaveLength(6);
+  expect(
+    made.filter((path) => statSync(join(top, path)).uid !== 64_123 || statSync(join(top, path)).gid !== 64_124),
+  ).toEqual([]);
+});
 
 describe('times', () => {
   const times = [

@@ -33,6 +33,7 @@ import {
 } from '../../../../../src/agent/jobs/self-contained/streams/pipes.ts';
 import { quoted } from '../../../../../src/base/shell.ts';
 import type { JobSpec } from '../../../../../src/cluster/messages/job-spec.ts';
+import { needs } from '../../../../support/needs.ts';
 
 /** Returns a pipe that only this process has open. */
 async function onePipe(): Promise<Pipe> {
@@ -315,7 +316,7 @@ describe('a program', () => {
     expect(started({ args: ['sh', '-c', 'pwd; umask'], directory: '/usr' })).toBe('/usr\n0027\n');
   });
 
-  it.runIf(process.getuid?.() === 0)('has the niceness, the limits and the identity of its user', () => {
+  it('has the niceness, the limits and the identity of its user', needs('root'), () => {
     const limits = [
       { resource: 'nofile', soft: 50, hard: 60 },
       { resource: 'fsize', soft: 2 ** 40, hard: undefined },
