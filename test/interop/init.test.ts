@@ -1,4 +1,4 @@
-// Runs farm init as root on a terminal, in namespaces with the real ifupdown and a fake systemctl.
+// Runs farm init as root on a terminal, in namespaces with the real ifupdown and a fake systemctl and apt-get.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -11,6 +11,12 @@ import { afterAll, expect, it } from 'vitest';
 const top = mkdtempSync(join(tmpdir(), 'farm-init-'));
 afterAll(() => rmSync(top, { recursive: true }));
 writeFileSync(join(top, 'systemctl'), '#!/bin/sh\n[ "$*" = "is-active --quiet $RUNNING" ]\n', { mode: 0o755 });
+const aptGet = /* sh */ `#!/bin/sh
+echo "apt-get got: $*"
+[ -z "$APT_STATUS" ] || exit "$APT_STATUS"
+[ "$1" = update ] || umount /usr/bin/ssh /usr/sbin/nft
+`;
+writeFileSync(join(top, 'apt-get'), aptGet, { mode: 0o755 });
 
 /**
  * Simulates a server with eth0 as its uplink, applies $1, runs farm init with $2, and prints the resulting settings.
@@ -57,32 +63,67 @@ const untouched = 'files: ; addresses: eth0 192.168.1.2/24';
 const third = 'add_nic eth2 02:00:00:00:00:02';
 
 it('asks which interface leads to the PCs, and assigns its address', async () => {
-  const { screen, after } = await init(third, '', 'eth2\r', 'n\r', 'n\r', 'y\r', 'n\r');
+  const { screen, after } = await init(third, '', 'eth2\r', 'n\r', 'n\r', 'y\r', 'n\r', 'n\r');
   expect(screen).toContain('  eth1: 02:00:00:00:00:01, switched off\n  eth2: 02:00:00:00:00:02, switched off\n');
   expect(screen).toContain('  farm unit --install\n');
   expect(after).toBe('status 0; farms: room; files: farm-eth2; addresses: eth0 192.168.1.2/24 eth2 10.11.0.1/24');
 });
 
 it('offers the internet through the interface with the default route', async () => {
-  const { screen } = await init('', '; grep internet: /srv/room/farm.yaml', 'y\r', 'n\r', 'n\r');
+  const { screen } = await init('', '; grep internet: /srv/room/farm.yaml', 'y\r', 'n\r', 'n\r', 'n\r');
   expect(screen).toContain('Let the PCs reach the internet through eth0? [y/N]');
   expect(screen).toContain('\n    internet: true\n');
 });
 
 it('recommends the seal', async () => {
-  const { screen } = await init('', '; grep -e sealed: -e trusted_nodes: /srv/room/farm.yaml', 'n\r', 'y\r', 'n\r');
+  const { screen } = await init(
+    '',
+    '; grep -e sealed: -e trusted_nodes: /srv/room/farm.yaml',
+    'n\r',
+    'y\r',
+    'n\r',
+    'n\r',
+  );
   expect(screen).toContain('Recommended for classrooms.');
   expect(screen).toContain('\nsealed: true\n# trusted_nodes: ');
   expect(screen).toContain('programs migrate by themselves only to the trusted_nodes');
 });
 
 it('avoids the network of another interface', async () => {
-  const { after } = await init('ip address add 10.0.0.2/8 dev eth0', '', 'n\r', 'n\r', 'y\r', 'n\r');
+  const { after } = await init('ip address add 10.0.0.2/8 dev eth0', '', 'n\r', 'n\r', 'y\r', 'n\r', 'n\r');
   expect(after).toContain('eth1 172.22.11.1/24');
 });
 
+const lacking = 'mount --bind /dev/null /usr/bin/ssh; mount --bind /dev/null /usr/sbin/nft';
+
+it('installs the missing packages, also for the internet, and only then offers the image', async () => {
+  const { screen } = await init(lacking, '', 'y\r', '\r', 'y\r', '\r', '\r');
+  expect(screen).toContain('Install the missing packages openssh-client, nftables? [y/N]');
+  expect(screen).toMatch(/^apt-get got: install .* openssh-client nftables$/m);
+  expect(screen).toContain('Build the image debian-13, which takes some minutes? [y/N]');
+  expect(screen).not.toContain('  apt-get install');
+});
+
 it.each([
-  ['the answer is no', '', '', ['\r', '\r', '\r'], 0, 'ip addr add 10.11.0.1/24 dev eth1'],
+  ['the answer is no', '', ['\r', '\r', '\r', '\r'], '', 0],
+  ['apt-get fails', '', ['\r', '\r', 'y\r', '\r'], 'apt-get ended with 100', 2],
+  ['there is no terminal', '</dev/null', [], 'next: farm image build, ', 0],
+])('names the missing packages if %s', async (_, options, answers, words, status) => {
+  const { screen, after } = await init(`${lacking}; export APT_STATUS=100`, options, ...answers);
+  expect(screen).toContain(words);
+  expect(screen).toContain('and to serve real PCs:\n  apt-get install openssh-client\n');
+  expect(after).toBe(`status ${status}; farms: room; ${untouched}`);
+});
+
+it('keeps the farm, and names the command, if the image cannot be built', async () => {
+  const recipe = 'mkdir /srv/room; echo "from: nothing" >/srv/room/own.yaml';
+  const { screen, after } = await init(recipe, '--image own || { ls /srv/room; exit 2; }', '\r', '\r', '\r', 'y\r');
+  expect(screen).toMatch(/^farm: .*nothing.*^next: farm image build own, .*\bfarm\.yaml\b/ms);
+  expect(after).toBe(`status 2; farms: room; ${untouched}`);
+});
+
+it.each([
+  ['the answer is no', '', '', ['\r', '\r', '\r', '\r'], 0, 'ip addr add 10.11.0.1/24 dev eth1'],
   ['the NIC leads to the internet', '', '--interface eth0 --yes', [], 0, 'farm doctor   # finds the other DHCP server'],
   [
     'the NIC has another address',

@@ -1,7 +1,7 @@
 // Follows docs/getting-started/classroom.md verbatim, as root on a server with two powered-off PCs. The server is a
 // lab's namespaces, with ifupdown and an unconfigured eth1. Unlike on a real server, systemctl is a stub
-// (test/machines/installs.test.ts uses the real one), Debian packages are preinstalled, and the image is the shared test
-// image.
+// (test/machines/installs.test.ts uses the real one), farm is installed from its source, and the image is the shared test
+// image. test/long/quick-start.test.ts installs the package and builds an image.
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -89,7 +89,9 @@ export async function followStartPage(
     const directory = join(scratch, 'srv', 'room');
     for (const step of documentedCommands(readFileSync(join(top, 'docs/getting-started/classroom.md'), 'utf8'))) {
       await reader.follow(step);
-      if (step.command.startsWith('farm init ')) appendFileSync(join(directory, 'farm.yaml'), settings);
+      if (!step.command.startsWith('farm init ')) continue;
+      execFileSync('cp', ['-al', join(sharedImages, image), join(directory, 'images')]);
+      appendFileSync(join(directory, 'farm.yaml'), settings);
     }
     symlinkSync(lab.directory, join(directory, '.lab')); // lets farm ssh find the lab
     return { lab, directory, shown: reader.shown };
@@ -115,15 +117,16 @@ class Reader {
     this.cwd = join(scratch, 'sources');
   }
 
-  async follow({ command: written, line, output }: Documented): Promise<void> {
-    const command = written.replace(/(--image|build) classroom/, `$1 ${this.image}`);
+  async follow({ command: written, line, output: shown }: Documented): Promise<void> {
+    if (written === 'apt-get update') return;
+    const command = written
+      .replace('--image classroom', `--image ${this.image}`)
+      .replace(/^apt-get install \.\/farm_.*/, 'npm install && npm install -g .');
+    const output = shown?.replace(/^Build the image classroom(.*) y$/m, `Build the image ${this.image}$1 n`);
     const [program, ...words] = command.split(' ');
     const outside = this.cwd.replace(/^\/srv/, join(this.scratch, 'srv'));
     if (program === 'cd') this.cwd = words.join(' ');
     else if (program === 'cat') writeFileSync(join(outside, words.join(' ')), `${output}\n`);
-    else if (program === 'apt-get') execFileSync('dpkg-query', ['--status', ...words.slice(1)]);
-    else if (command === `farm image build ${this.image}`)
-      execFileSync('cp', ['-al', join(sharedImages, this.image), join(outside, 'images')]);
     else {
       const { screen, status } = await this.type(command);
       this.shown += screen;
@@ -145,6 +148,8 @@ class Reader {
       [/^Seal the farm.*\[y\/N\]/m, press(this.sealed ? 'y\r' : 'n\r')],
       [/^Give .*\[y\/N\]/m, press('y\r')],
       [/^Start .*\[y\/N\]/m, press('y\r')],
+      [/^Install .*\[y\/N\]/m, press('n\r')],
+      [/^Build .*\[y\/N\]/m, press('n\r')],
       [/^Password for \w+: /m, press(`${typedPassword}\r`)],
       [/^Once more: /m, press(`${typedPassword}\r`)],
       [/^waiting for 2 machines/m, switchOn('n1')],

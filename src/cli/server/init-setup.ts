@@ -1,10 +1,13 @@
-// Optional host setup in `farm init`: assigns the interface address and installs the service.
+// Optional host setup in `farm init`: installs packages, assigns the interface address, installs the service, and
+// builds the image. A failure is reported and sets the exit status, but the farm remains.
 
+import { spawnSync } from 'node:child_process';
 import { setTimeout as delay } from 'node:timers/promises';
 import { FarmError } from '../../base/errors.ts';
-import { installCommand } from '../../base/installed/packages.ts';
+import { canBuildImages, findPackageManager, installCommand } from '../../base/installed/packages.ts';
 import { cidrText, type Farm } from '../../farm/config/farm.ts';
 import { assignedAddresses, type LocalInterface } from '../../farm/edit/init-farm.ts';
+import { missingServerPackages } from '../../farm/explain/doctor-programs.ts';
 import { localNics } from '../../farm/host/local-nics.ts';
 import { setPersistentAddress, temporaryAddressCommands } from '../../farm/host/persistent-address.ts';
 import type { Feature } from '../../feature.ts';
@@ -14,13 +17,36 @@ import { installService } from './unit.ts';
 /** Polled every 100 ms, because systemd-networkd assigns the address asynchronously. */
 const maxAddressPolls = 200;
 
-/**
- * Runs the confirmed steps and returns commands for the rest. A failure is reported and sets the exit status, but the
- * farm remains. The server is not started while it lacks `missingPackages`.
- */
+type Confirm = (question: string) => Promise<boolean>;
+
+/** Offers what every server needs and this one lacks, and the packages `forFeatures`. */
+export async function offerPackages(forFeatures: readonly string[], confirm: Confirm): Promise<void> {
+  const packages = [...new Set([...missingServerPackages(), ...forFeatures])];
+  if (packages.length === 0 || findPackageManager() !== 'apt-get') return;
+  if (!(await confirm(`Install the missing packages ${packages.join(', ')}?`))) return;
+  await succeeds(async () => {
+    // This fails if any source does, such as the installer's CD, while the others may well have the packages.
+    spawnSync('apt-get', ['update'], { stdio: 'inherit' });
+    const args = ['install', '--yes', '--no-remove', '--no-install-recommends', ...packages];
+    const { status, signal, error } = spawnSync('apt-get', args, { stdio: 'inherit' });
+    if (status === 0) return;
+    const hint = `correct what it reports, and run: ${installCommand(...packages)}`;
+    throw new FarmError('program.failed', `apt-get ended with ${error?.message ?? signal ?? status}`, hint, error);
+  });
+}
+
+/** Returns true if the image was built. */
+export async function offerImage({ directory }: Farm, image: string, confirm: Confirm): Promise<boolean> {
+  if (!canBuildImages() || missingServerPackages().length > 0) return false;
+  if (!(await confirm(`Build the image ${image}, which takes some minutes?`))) return false;
+  const { buildWithProgress } = await import('../build-image.ts');
+  return succeeds(() => buildWithProgress(directory, image));
+}
+
+/** Runs the confirmed steps and returns commands for the rest. The server is not started without `missingPackages`. */
 export async function setUpServer(
   farm: Farm,
-  confirm: (question: string) => Promise<boolean>,
+  confirm: Confirm,
   missingPackages: readonly string[],
   features: readonly Feature[],
 ): Promise<readonly string[]> {

@@ -2,7 +2,7 @@
 
 import { Command } from 'commander';
 import { FarmError } from '../../base/errors.ts';
-import { makeImageCommand } from '../../base/installed/packages.ts';
+import { installCommand, makeImageCommand } from '../../base/installed/packages.ts';
 import { didYouMean } from '../../base/validation-errors.ts';
 import { shimRisk } from '../../boot/loader-choice.ts';
 import type { Farm } from '../../farm/config/farm.ts';
@@ -23,7 +23,7 @@ import type { Feature } from '../../feature.ts';
 import { recipeNames } from '../../image/recipe.ts';
 import { cidrArgument } from '../options.ts';
 import { promptLine, promptYesNo } from '../prompt.ts';
-import { setUpServer } from './init-setup.ts';
+import { offerImage, offerPackages, setUpServer } from './init-setup.ts';
 
 const secureBootNote = `PCs with Secure Boot will boot only once you allow shim; farm status then shows how.
 Note that ${shimRisk}.`;
@@ -31,7 +31,7 @@ Note that ${shimRisk}.`;
 export function initCommand(features: readonly Feature[]): Command {
   const command = new Command('init')
     .description(
-      'create a farm directory and farm.yaml; as root on a terminal, also offer to set up the interface and service',
+      'create a farm directory and farm.yaml; as root on a terminal, also offer to set up the packages, interface, service and image',
     )
     .argument('[dir]', 'directory to create the farm in', '.')
     .option('--name <name>', 'farm name (default: the directory name)')
@@ -79,15 +79,17 @@ async function init(
   console.log(`farm ${created.name} created in ${created.directory}`);
   const farm = interactive ? await offerChoices(created) : created;
   for (const notice of initSwitches().flatMap((each) => each.notice?.(farm) ?? [])) console.log(notice);
-  const missingPackages = await Promise.all(initSwitches().map((each) => each.missingPackages?.(farm) ?? []));
-  const remaining = await setUpServer(
-    farm,
-    async (question) => yes || (interactive && (await promptYesNo(question, process.stdout))),
-    missingPackages.flat(),
-    features,
-  );
-  const steps = await Promise.all(initSwitches().map((each) => each.nextStep?.(farm)));
-  printNextSteps(image, [...steps.filter((step) => step !== undefined), ...remaining]);
+  // --yes stands for the questions about interface and service alone.
+  const ask = async (question: string) => interactive && (await promptYesNo(question, process.stdout));
+  const lacking = async (kind: 'missingPackages' | 'wantedPackages') =>
+    (await Promise.all(initSwitches().map((each) => each[kind]?.(farm) ?? []))).flat();
+  if (interactive)
+    await offerPackages([...(await lacking('missingPackages')), ...(await lacking('wantedPackages'))], ask);
+  const confirm = async (question: string) => yes || (await ask(question));
+  const remaining = await setUpServer(farm, confirm, await lacking('missingPackages'), features);
+  const isBuilt = await offerImage(farm, image, ask);
+  const installs = (await lacking('wantedPackages')).map((name) => installCommand(name));
+  printNextSteps(isBuilt ? undefined : image, [...(installs.length === 0 ? [] : [installs.join('; ')]), ...remaining]);
 }
 
 async function offerChoices(created: Farm): Promise<Farm> {
@@ -125,12 +127,14 @@ async function chooseInterface(interactive: boolean): Promise<string | undefined
   );
 }
 
-/** `remaining` lists the commands that complete the host setup. */
-function printNextSteps(image: string, remaining: readonly string[]): void {
+/** `image` is the one that is still to be built. `remaining` lists the commands that complete the host setup. */
+function printNextSteps(image: string | undefined, remaining: readonly string[]): void {
   const { hint: install } = programFinding();
   const first = [...(install === undefined ? [] : [install]), ...remaining];
   console.log(
-    `next: ${makeImageCommand(image === defaultImage ? undefined : image)}, farm add-node <mac>; both in the farm's directory`,
+    image === undefined
+      ? "next: farm add-node <mac>, or farm add-node --discover <count>; in the farm's directory"
+      : `next: ${makeImageCommand(image === defaultImage ? undefined : image)}, farm add-node <mac>; both in the farm's directory`,
   );
   if (first.length > 0) console.log(`and to serve real PCs:\n${first.map((line) => `  ${line}`).join('\n')}`);
 }

@@ -58,8 +58,8 @@ export interface InitSwitch {
   readonly question: (farm: Farm) => Promise<{ readonly intro?: string; readonly text: string } | undefined>;
   /** Returns the Debian packages without which the server must not start. */
   readonly missingPackages?: (farm: Farm) => Promise<readonly string[]>;
-  /** Returns a command that the administrator still has to run. */
-  readonly nextStep?: (farm: Farm) => Promise<string | undefined>;
+  /** Returns the missing Debian packages that only the feature needs. */
+  readonly wantedPackages?: (farm: Farm) => Promise<readonly string[]>;
 }
 
 export interface FeatureSettings<

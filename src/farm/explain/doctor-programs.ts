@@ -3,7 +3,7 @@ import { canBuildImages, installCommand } from '../../base/installed/packages.ts
 import { isInstalled } from '../../base/processes.ts';
 import type { Finding } from './finding.ts';
 
-/** Programs required by docs/getting-started/classroom.md, with their Debian packages. */
+/** Programs required by docs/getting-started/installation.md, with their Debian packages. */
 const serverPrograms: Readonly<Record<string, string>> = {
   mmdebstrap: 'mmdebstrap',
   mksquashfs: 'squashfs-tools',
@@ -29,10 +29,18 @@ export const missingPackFinding: Finding = {
   hint: `run ${installCommand('gcc', 'libc6-dev', 'libsodium-dev', 'libzstd-dev')}, install farm again, and build the images again`,
 };
 
-export function programFinding(has: (program: string) => boolean = isInstalled): Finding {
-  const missing = Object.entries(serverPrograms).filter(
+function missingPrograms(has: (program: string) => boolean): readonly (readonly [program: string, from: string])[] {
+  return Object.entries(serverPrograms).filter(
     ([program]) => !has(program) && (program !== 'mmdebstrap' || canBuildImages()),
   );
+}
+
+export function missingServerPackages(): readonly string[] {
+  return missingPrograms(isInstalled).map(([, from]) => from);
+}
+
+export function programFinding(has: (program: string) => boolean = isInstalled): Finding {
+  const missing = missingPrograms(has);
   if (missing.length === 0) return { check: 'programs', state: 'ok', message: 'installed' };
   const message = `these programs are not installed: ${missing.map(([program]) => program).join(', ')}`;
   return {

@@ -3,7 +3,8 @@
 import { Resolver } from 'node:dns/promises';
 import type { Ipv4 } from '../../base/addresses.ts';
 import { errorMessage, systemCode } from '../../base/errors.ts';
-import { installHint, isInstalled, ProgramError, run } from '../../base/processes.ts';
+import { installCommand } from '../../base/installed/packages.ts';
+import { isInstalled, ProgramError, run } from '../../base/processes.ts';
 import type { Farm, Network } from '../../farm/config/farm.ts';
 import type { Finding } from '../../farm/explain/finding.ts';
 import type { DoctorContext } from '../../feature.ts';
@@ -19,14 +20,13 @@ const sampleName = 'deb.debian.org';
 const queryTimeoutMs = 3000;
 const logHint = 'find the cause in farm log, under the event internet.failed';
 
-/** Returns the command that installs what `internet: true` lacks; undefined if nothing is missing. */
-export function internetInstallHint(networks: readonly Network[]): string | undefined {
-  const programs = [
-    ...(networks.some(({ internet }) => internet !== undefined) ? ['nft'] : []),
-    ...(networks.some(({ internet }) => internet?.hasResolver === true) ? ['dnsmasq'] : []),
+/** Returns the Debian packages that `internet: true` lacks. */
+export function missingInternetPackages(networks: readonly Network[]): readonly string[] {
+  const hasResolver = networks.some(({ internet }) => internet?.hasResolver === true);
+  return [
+    ...(networks.some(({ internet }) => internet !== undefined) && !isInstalled('nft') ? ['nftables'] : []),
+    ...(hasResolver && !isInstalled('dnsmasq') ? ['dnsmasq-base'] : []),
   ];
-  const missing = programs.filter((program) => !isInstalled(program));
-  return missing.length === 0 ? undefined : missing.map(installHint).join('; ');
 }
 
 export async function doctor({ farm, facts: { serving, isRoot } }: DoctorContext): Promise<readonly Finding[]> {
@@ -41,8 +41,10 @@ export async function doctor({ farm, facts: { serving, isRoot } }: DoctorContext
         hint: 'sudo farm doctor',
       },
     ];
-  const install = internetInstallHint(networks);
-  if (install !== undefined)
+  const install = missingInternetPackages(networks)
+    .map((name) => installCommand(name))
+    .join('; ');
+  if (install !== '')
     return [
       {
         check: 'internet',

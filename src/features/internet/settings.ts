@@ -26,7 +26,7 @@ export const settings = defineSettings({
     comment: 'Let the nodes reach the internet through this server:',
     optionHelp: 'let the nodes reach the internet through this server',
     question,
-    nextStep: async ({ networks }) => (await import('./doctor.ts')).internetInstallHint(networks),
+    wantedPackages: async ({ networks }) => (await import('./doctor.ts')).missingInternetPackages(networks),
   },
 });
 

@@ -11,8 +11,8 @@ it('names only the packages of programs that are missing', () => {
   });
 });
 
-it('matches docs/getting-started/classroom.md on a bare server', () => {
-  expect(readFileSync(new URL('../../../docs/getting-started/classroom.md', import.meta.url), 'utf8')).toContain(
+it('matches docs/getting-started/installation.md on a bare server', () => {
+  expect(readFileSync(new URL('../../../docs/getting-started/installation.md', import.meta.url), 'utf8')).toContain(
     `    ${programFinding(() => false).hint}\n`,
   );
 });
