@@ -1,9 +1,12 @@
 // npm run package:deb: builds farm_VERSION_all.deb (deb(5)) without root, reproducibly for a given SOURCE_DATE_EPOCH.
-// It contains the files of `npm pack`, laid out according to Debian policy.
+// It contains the files of `npm pack`, laid out according to Debian policy. --with-node builds farm_VERSION_amd64.deb,
+// which also contains Node.js and so installs on Debian 12; that needs micromamba.
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {
+  appendFileSync,
   chmodSync,
+  existsSync,
   lstatSync,
   mkdirSync,
   mkdtempSync,
@@ -20,19 +23,27 @@ import { dirname, join, relative, resolve } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { importSource } from './import-source.mjs';
 import { indented } from './licences.mjs';
-import { readOptions } from './options.mjs';
-import { bootPackages, ready, top } from './ready.mjs';
+import { flag, readOptions } from './options.mjs';
+import { addNode, nodeDirectory, requireMicromamba } from './package-node.mjs';
+import { ready, top } from './ready.mjs';
 
 /** DEBFULLNAME and DEBEMAIL override the maintainer, as in dch(1). The `invalid` domain is reserved (RFC 2606). */
 const maintainer = `${process.env['DEBFULLNAME'] ?? 'The farm authors'} <${process.env['DEBEMAIL'] ?? 'farm@farm.invalid'}>`;
 /** The farm directory of the packaged service. /srv is for data that a server serves, hier(7). */
 const farmDirectory = '/srv/farm';
 
+/** Chooses between the system's Node.js and the package's. Both packages have it, because units may name it. */
+const nodeChooser = '/usr/libexec/farm/node';
+
 /** This version of Node.js is in Debian 13 and later; Debian 12 has 18. */
-const depends = ['nodejs (>= 20.19)', 'iproute2'];
-const essential = ['perl-base', 'util-linux', 'iproute2'];
-const recommends = [...bootPackages.filter((name) => !essential.includes(name)), 'openssh-client', 'openssl'];
+const systemNode = 'nodejs (>= 20.19)';
+const recommends = [
+  ...['mmdebstrap', 'squashfs-tools', 'xz-utils', 'zstd', 'kmod'], // images
+  ...['ipxe', 'isolinux', 'syslinux', 'syslinux-common', 'mtools', 'xorriso'], // farm media
+  ...['acl', 'openssh-client', 'openssl'],
+];
 const suggests = [
+  ...['qemu-system-x86', 'ipxe-qemu', 'seabios', 'ovmf'], // farm lab
   'ipmitool',
   'pamtester',
   'nginx-light | nginx',
@@ -44,7 +55,12 @@ const suggests = [
   'dnsmasq-base',
 ];
 
-const { values } = readOptions(import.meta.url, { out: { type: 'string', default: join(top, '.farm') } });
+const { values } = readOptions(import.meta.url, {
+  out: { type: 'string', default: join(top, '.farm') },
+  'with-node': flag,
+});
+const hasNode = values['with-node'];
+const architecture = hasNode ? 'amd64' : 'all';
 const { version, description, license } = JSON.parse(readFileSync(join(top, 'package.json'), 'utf8'));
 const seconds = Number(
   process.env['SOURCE_DATE_EPOCH'] ??
@@ -53,6 +69,7 @@ const seconds = Number(
 if (!Number.isInteger(seconds))
   throw new Error(`SOURCE_DATE_EPOCH is "${process.env['SOURCE_DATE_EPOCH']}", and not a number of seconds`);
 const date = new Date(seconds * 1000);
+if (hasNode) requireMicromamba();
 ready([]);
 
 process.umask(0o022);
@@ -63,15 +80,16 @@ try {
   program(share);
   documentation(share, join(root, 'usr/share/doc/farm'));
   commands(root, share);
+  node(root, share);
   await service(root);
   overrides(root);
   control(root);
   normalizeMetadata(root);
   mkdirSync(values.out, { recursive: true });
-  const deb = resolve(values.out, `farm_${version}_all.deb`);
+  const deb = resolve(values.out, `farm_${version}_${architecture}.deb`);
   // The number of threads changes the blocks that xz writes.
   const env = { ...process.env, SOURCE_DATE_EPOCH: String(seconds), DPKG_DEB_THREADS_MAX: '1' };
-  execFileSync('dpkg-deb', ['--root-owner-group', '-Zxz', '--build', root, deb], {
+  execFileSync('dpkg-deb', ['--root-owner-group', '-Zxz', '-z2', '--build', root, deb], {
     env,
     stdio: ['ignore', 'ignore', 'inherit'],
   });
@@ -88,6 +106,8 @@ function program(share) {
   }).trim();
   mkdirSync(share, { recursive: true });
   execFileSync('tar', ['-xzf', join(work, packed), '-C', share, '--strip-components=1', '--no-same-owner']);
+  for (const path of ['dist/agent/farm-deputy', 'dist/initramfs/farm-pack'])
+    if (!existsSync(join(share, path))) throw new Error(`${path} was not compiled; npm run build says why`);
 }
 
 function documentation(share, doc) {
@@ -123,14 +143,24 @@ function commands(root, share) {
   for (const [shell, place] of Object.entries(places)) write(join(root, 'usr/share', place), farm('completion', shell));
 }
 
-/** Tells lintian that the C programs are data here: they run on the nodes. */
+function node(root, share) {
+  write(join(root, nodeChooser), readFileSync(join(top, 'scripts/debian/node')), 0o755);
+  if (!hasNode) return;
+  appendFileSync(join(root, 'usr/share/doc/farm/copyright'), `\n${addNode(root, join(work, 'conda'))}`);
+  const command = join(share, 'bin/farm');
+  writeFileSync(command, readFileSync(command, 'utf8').replace(/^#!.*/, `#!${nodeChooser}`));
+}
+
+/** Tells lintian that the C programs are data here, since they run on the nodes, and that Node.js is not Debian's. */
 function overrides(root) {
   const tags = [
-    'arch-independent-package-contains-binary-or-object',
+    ...(hasNode ? [] : ['arch-independent-package-contains-binary-or-object']),
     'arch-dependent-file-in-usr-share',
     'statically-linked-binary',
   ];
   const lines = ['farm-deputy', 'farm-pack'].flatMap((program) => tags.map((tag) => `farm: ${tag} *${program}*\n`));
+  const nodeTags = hasNode ? ['embedded-library', 'unstripped-binary-or-object'] : [];
+  lines.push(...nodeTags.map((tag) => `farm: ${tag} *${nodeDirectory.slice(1)}/*\n`));
   write(join(root, 'usr/share/lintian/overrides/farm'), lines.join(''));
 }
 
@@ -148,11 +178,12 @@ function control(root) {
   const fields = {
     Package: 'farm',
     Version: version,
-    Architecture: 'all',
+    Architecture: architecture,
     Maintainer: maintainer,
     'Installed-Size': size,
-    Depends: depends.join(', '),
-    Recommends: recommends.join(', '),
+    Depends: `${hasNode ? 'libc6 (>= 2.36)' : systemNode}, iproute2`,
+    // apt installs Debian's Node.js where that is new enough, and so keeps the one that units of 0.4.0 name.
+    Recommends: [...(hasNode ? [systemNode] : []), ...recommends].join(', '),
     Suggests: suggests.join(', '),
     Section: 'admin',
     Priority: 'optional',
@@ -160,7 +191,9 @@ function control(root) {
       description[0].toLowerCase() + description.slice(1),
       'DHCP/BOOTP, TFTP, HTTP and NFS for machines that boot from the network,',
       'from one program and one configuration file, and an agent that makes them',
-      'one cluster. It is for Debian 13 and later, whose Node.js is new enough.',
+      hasNode
+        ? 'one cluster. It contains Node.js, for systems whose own is too old.'
+        : 'one cluster. It is for Debian 13 and later, whose Node.js is new enough.',
     ].join('\n '),
   };
   const text = Object.entries(fields).map(([name, value]) => `${name}: ${value}\n`);
@@ -169,15 +202,8 @@ function control(root) {
     .map((path) => `${createHash('md5').update(readFileSync(path)).digest('hex')}  ${relative(root, path)}\n`);
   write(join(root, 'DEBIAN/control'), text.join(''));
   write(join(root, 'DEBIAN/md5sums'), sums.join(''));
-  const scripts = {
-    // A running server would load files that an upgrade has replaced.
-    postinst:
-      'if [ "$1" = configure ] && [ -d /run/systemd/system ]; then\n  systemctl --system daemon-reload\n  [ -z "$2" ] || deb-systemd-invoke try-restart farm.service\nfi',
-    prerm: 'if [ "$1" = remove ] && [ -d /run/systemd/system ]; then\n  deb-systemd-invoke stop farm.service\nfi',
-    postrm: 'if [ "$1" = remove ] && [ -d /run/systemd/system ]; then\n  systemctl --system daemon-reload\nfi',
-  };
-  for (const [name, lines] of Object.entries(scripts))
-    write(join(root, 'DEBIAN', name), `#!/bin/sh\nset -e\n${lines}\n`, 0o755);
+  for (const name of ['preinst', 'postinst', 'prerm', 'postrm'])
+    write(join(root, 'DEBIAN', name), readFileSync(join(top, 'scripts/debian', name)), 0o755);
 }
 
 function write(path, text, mode = 0o644) {
@@ -203,5 +229,6 @@ function normalizeMetadata(root) {
 }
 
 function isExecutable(path, { mode }) {
+  if (path.includes(`${nodeDirectory}/lib/`)) return false;
   return (mode & 0o100) !== 0 || (path.includes('/dist/') && readFileSync(path, 'latin1').startsWith('#!'));
 }

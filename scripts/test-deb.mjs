@@ -1,6 +1,6 @@
-// npm run test:deb: tests the Debian package on a clean Debian 13. Run it by hand, as root.
-// Builds the package twice and compares, runs lintian, installs the package with apt in a new chroot, and uses it there
-// without a network. Needs mmdebstrap, lintian and the Debian mirror that this machine's apt uses.
+// npm run test:deb: tests the Debian packages, that with Node.js on a clean Debian 12, and the other on Debian 13. Run it
+// by hand, as root. Builds each twice and compares, runs lintian, installs it with apt in a new chroot, and uses it there
+// without a network. Needs mmdebstrap, lintian, micromamba and the Debian mirror that this machine's apt uses.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,14 +11,17 @@ import { top } from './ready.mjs';
 
 readOptions(import.meta.url, {});
 
-const suite = 'trixie';
+const variants = [
+  { suite: 'bookworm', options: ['--with-node'], node: '/usr/libexec/farm/node' },
+  { suite: 'trixie', options: [], node: '/usr/bin/node' },
+];
 
-/** Runs a new user's first steps and checks the package's other files. */
+/** Runs a new user's first steps and checks the package's other files. Its argument is the Node.js that units name. */
 const check = /* sh */ `
 set -eux
 cd /
 test "$(farm --version)" = "$(dpkg-query -W -f '\${Version}' farm)"
-node --version
+"$1" --version
 farm init /srv/farm --name lab --interface eth1 --address 10.11.0.1/24
 farm -C /srv/farm add-node 52:54:00:12:34:56
 farm -C /srv/farm node list
@@ -26,7 +29,7 @@ status=0; farm -C /srv/farm doctor || status=$?
 test "$status" -le 1
 farm -C /srv/farm render --out /tmp/rendered
 test -s '/tmp/rendered/etc/openmosix.map$$CLIENT$$'
-farm -C /srv/farm unit | grep -q '^ExecStart=/usr/bin/node /usr/share/farm/bin/farm -C /srv/farm serve$'
+farm -C /srv/farm unit | grep -qx "ExecStart=$1 /usr/share/farm/bin/farm -C /srv/farm serve"
 dpkg --verify farm
 test -s /usr/share/man/man1/farm-node-list.1.gz
 bash -n /usr/share/bash-completion/completions/farm
@@ -34,13 +37,19 @@ status=0; timeout 20 farm -C /srv/farm serve > /tmp/serve 2>&1 || status=$?
 cat /tmp/serve
 test "$status" = 2 && grep -q 'no network interface eth1' /tmp/serve
 apt-get purge -y -q farm
-test ! -e /usr/share/farm && test ! -e /usr/bin/farm && test -e /srv/farm/farm.yaml
+test ! -e /usr/share/farm && test ! -e /usr/libexec/farm && test ! -e /usr/bin/farm && test -e /srv/farm/farm.yaml
 `;
 
 const work = mkdtempSync(join(tmpdir(), 'farm-test-deb-'));
 try {
+  for (const variant of variants) await test(variant);
+} finally {
+  rmSync(work, { recursive: true });
+}
+
+async function test({ suite, options, node }) {
   const packed = (name) =>
-    execFileSync(process.execPath, [join(top, 'scripts/package-deb.mjs'), '--out', join(work, name)], {
+    execFileSync(process.execPath, [join(top, 'scripts/package-deb.mjs'), '--out', join(work, name), ...options], {
       encoding: 'utf8',
     }).trim();
   const deb = packed('one');
@@ -70,14 +79,12 @@ try {
     `--customize-hook=copy-in ${deb} ${script} /root`,
     `--customize-hook=chroot "$1" apt-get install -y -q --no-install-recommends /root/${basename(deb)}`,
     // The check runs without a network.
-    '--customize-hook=unshare --net chroot "$1" env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root sh /root/check',
+    `--customize-hook=unshare --net chroot "$1" env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root sh /root/check ${node}`,
     suite,
     '/dev/null',
     ...sourceLines('debian', suite, hostMirror('debian', sources), [], undefined),
   ]);
   console.log(`the package works on a clean ${suite}`);
-} finally {
-  rmSync(work, { recursive: true });
 }
 
 function step(text) {

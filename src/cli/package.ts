@@ -31,9 +31,13 @@ export function commandName(): string {
   return installed ? 'farm' : relative(process.cwd(), commandPath);
 }
 
-/** Returns how a unit runs this program. */
+/**
+ * Returns how a unit runs this program. The Debian package with Node.js gives the command an interpreter that chooses
+ * one at each start, so that the unit outlasts an upgrade of Debian.
+ */
 export function farmCommandLine(): readonly string[] {
-  return [process.execPath, realpathSync(commandPath)];
+  const [, interpreter = process.execPath] = /^#!(\S+)\n/.exec(readFileSync(commandPath, 'utf8')) ?? [];
+  return [interpreter, realpathSync(commandPath)];
 }
 
 /** Reads the template of the iPXE script. */

@@ -1,7 +1,7 @@
 // Tests that the Debian package is reproducible, follows Debian's layout, and runs. For a clean Debian 13, use npm run
 // test:deb.
 import { execFile, execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, readlinkSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -47,8 +47,9 @@ describe('the Debian package', () => {
     expect([field('Version'), field('Architecture')]).toEqual([version, 'all']);
     expect(field('Depends')).toBe('nodejs (>= 20.19), iproute2');
     expect(field('Recommends').split(', ')).toEqual(
-      expect.arrayContaining(['mmdebstrap', 'squashfs-tools', 'qemu-system-x86', 'openssh-client']),
+      expect.arrayContaining(['mmdebstrap', 'squashfs-tools', 'openssh-client']),
     );
+    expect(field('Suggests')).toContain('qemu-system-x86');
   });
 
   it('has only root-owned, architecture-independent files with the given timestamp', () => {
@@ -91,7 +92,28 @@ describe('the Debian package', () => {
     expect(unit).toContain('\nExecStart=/usr/bin/farm -C /srv/farm serve\n');
     expect(unit).toContain('\nAssertPathExists=/srv/farm/farm.yaml\n');
     const scripts = dpkg('-I', deb, 'postinst') + dpkg('-I', deb, 'prerm') + dpkg('-I', deb, 'postrm');
-    expect(scripts).not.toMatch(/enable|\bstart\b/);
+    expect(scripts).not.toMatch(/enable|\bstart\b|try-restart/);
+  });
+
+  it.each([
+    ['v18.20.4', 'own'],
+    ['v20.2.0', 'own'],
+    ['v20.18.3', 'own'],
+    ['v20.19.0', 'system'],
+    ['v20.20.2', 'system'],
+    ['v26.1.0', 'system'],
+    ['', 'own'],
+  ])("with a system's Node.js that says %j, chooses the %s one", (says, chosen) => {
+    const program = (name: string): string => {
+      writeFileSync(join(work, name), `#!/bin/sh\n[ "$1" = --version ] && echo ${says} || echo ${name} "$1"\n`, {
+        mode: 0o755,
+      });
+      return join(work, name);
+    };
+    const chooser = readFileSync(join(root, 'usr/libexec/farm/node'), 'utf8')
+      .replace('/usr/libexec/farm/nodejs/bin/node', program('own'))
+      .replaceAll('/usr/bin/node', program('system'));
+    expect(execFileSync('sh', ['-c', chooser, 'node', 'a b'], { encoding: 'utf8' })).toBe(`${chosen} a b\n`);
   });
 
   it('runs from its unpacked location', () => {

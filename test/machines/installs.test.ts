@@ -58,10 +58,10 @@ async function freshWithPackages(options?: { readonly systemd: boolean }): Promi
   return server;
 }
 
-/** Returns a command that installs what docs/getting-started/classroom.md names or assumes. */
+/** Returns a command that installs what docs/getting-started/installation.md names or assumes for a clone. */
 function installTools(): string {
-  const page = documentedCommands(readFileSync(join(top, 'docs/getting-started/classroom.md'), 'utf8'));
-  const named = page.flatMap(({ command }) => /^apt-get install (.*)/.exec(command)?.[1] ?? []);
+  const page = documentedCommands(readFileSync(join(top, 'docs/getting-started/installation.md'), 'utf8'));
+  const named = page.flatMap(({ command }) => /^apt-get install (\w.*)/.exec(command)?.[1] ?? []);
   return `apt-get update -qq && ${apt} npm git ${named.join(' ')} > apt.log`;
 }
 

@@ -64,6 +64,8 @@ const reviewed: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   },
   'the same call has created it': {
     'scripts/package-deb.mjs': 1,
+    'scripts/package-pin.mjs': 1,
+    'scripts/package-release.mjs': 1,
     'scripts/programs.mjs': 1,
     'scripts/test-deb.mjs': 1,
     'scripts/test.mjs': 1,

@@ -1,5 +1,5 @@
-// A pristine Debian 13 server in namespaces. All instances start from one root built by mmdebstrap.
-import { execFile, execFileSync, spawn } from 'node:child_process';
+// A pristine Debian server in namespaces. Its instances start from a root that mmdebstrap has built once.
+import { type ChildProcessWithoutNullStreams, execFile, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { homedir } from 'node:os';
@@ -14,6 +14,9 @@ import { top } from './farm-under-test.ts';
 export interface FreshServer {
   /** Host path of the instance's /srv. */
   readonly srv: string;
+  /** Its init, as the host sees it. */
+  readonly pid: string;
+  spawn(command: string, args: readonly string[]): ChildProcessWithoutNullStreams;
   /** Runs a script with sh -e as root, and returns its output. */
   run(script: string): Promise<string>;
   end(): Promise<void>;
@@ -26,8 +29,13 @@ const packages = [
   ...['systemd-sysv', 'udev', 'dbus', 'libnss-systemd', 'procps', 'rpcbind'],
 ];
 
-/** Returns a Debian 13 root in `.farm/NAME`, which is built once. `hooks` are options of mmdebstrap. */
-export function debianRoot(name: string, included: readonly string[], hooks: readonly string[] = []): string {
+/** Returns a Debian root in `.farm/NAME`, which is built once. `hooks` are options of mmdebstrap. */
+export function debianRoot(
+  name: string,
+  included: readonly string[],
+  hooks: readonly string[] = [],
+  suite = 'trixie',
+): string {
   const root = join(top, '.farm', name);
   if (existsSync(root)) return root;
   const lists = [
@@ -46,9 +54,9 @@ export function debianRoot(name: string, included: readonly string[], hooks: rea
     ...quick,
     ...hooks,
     `--include=${included.join()}`,
-    'trixie',
+    suite,
     `${root}.new`,
-    ...sourceLines('debian', 'trixie', mirror, [], undefined),
+    ...sourceLines('debian', suite, mirror, [], undefined),
   ];
   execFileSync('unshare', ['--mount', 'mmdebstrap', ...words], { stdio: ['ignore', 'inherit', 'inherit'] });
   renameSync(`${root}.new`, root);
@@ -90,11 +98,14 @@ umount -l /old
 echo
 exec "$@"`;
 
-/** With `systemd`, boots systemd in an empty private network; otherwise shares the host's network. */
-export async function startFreshServer({ systemd = false } = {}): Promise<FreshServer> {
-  const root = debianRoot('fresh-debian', packages, [
+function usualRoot(): string {
+  return debianRoot('fresh-debian', packages, [
     '--customize-hook=chroot "$1" systemctl disable rpcbind.service rpcbind.socket',
   ]);
+}
+
+/** With `systemd`, boots systemd in an empty private network; otherwise shares the host's network. */
+export async function startFreshServer({ systemd = false, root = usualRoot() } = {}): Promise<FreshServer> {
   const scratch = mkdtempSync(join(top, '.farm', 'server-'));
   const [srv, cache] = [join(scratch, 'srv'), join(homedir(), '.npm')];
   const group = new Cgroup(join(cgroupsTop(), `farm-fresh-${process.pid}`));
@@ -132,6 +143,8 @@ export async function startFreshServer({ systemd = false } = {}): Promise<FreshS
   const pid = readFileSync(`/proc/${keeper.pid}/task/${keeper.pid}/children`, 'utf8').trim();
   return {
     srv,
+    pid,
+    spawn: (command, args) => spawn('nsenter', [...spaces, '--target', pid, command, ...args], { env }),
     run: async (script) =>
       (
         await promisify(execFile)('nsenter', [...spaces, '--target', pid, 'sh', '-ec', `cd /srv; ${script}`], { env })

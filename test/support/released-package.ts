@@ -21,15 +21,21 @@ export function pack(source: string, destination: string): string {
   return join(destination, name.trim());
 }
 
-export function releasedPackage(commit: string): string {
-  const cache = cacheOf(commit);
-  const source = join(cache, 'source');
+/** Returns a checkout in which that release is built. */
+export function releasedSource(commit: string): string {
+  const source = join(cacheOf(commit), 'source');
+  if (existsSync(join(source, 'dist/licences.txt'))) return source;
   mkdirSync(source, { recursive: true });
-  const packed = readdirSync(cache).find((name) => name.endsWith('.tgz'));
-  if (packed !== undefined) return join(cache, packed);
   run(top, 'sh', '-c', /* sh */ 'git archive "$1" | tar -x -C "$2"', 'sh', commit, source);
   run(source, 'npm', 'ci', '--no-audit', '--no-fund');
-  return pack(source, cache);
+  return source;
+}
+
+export function releasedPackage(commit: string): string {
+  const cache = cacheOf(commit);
+  mkdirSync(cache, { recursive: true });
+  const packed = readdirSync(cache).find((name) => name.endsWith('.tgz'));
+  return packed === undefined ? pack(releasedSource(commit), cache) : join(cache, packed);
 }
 
 /** The program becomes `scratch/prefix/bin/farm`. */

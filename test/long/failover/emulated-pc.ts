@@ -5,10 +5,12 @@ import { appendFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { labCpuModel } from '../../../src/lab/qemu.ts';
 
-const timeoutMs = 900_000;
-
 /** Unlike `vi.waitFor`, fails at once if `isDone` throws. */
-export async function until(what: string, isDone: () => boolean | Promise<boolean>): Promise<void> {
+export async function until(
+  what: string,
+  isDone: () => boolean | Promise<boolean>,
+  timeoutMs = 900_000,
+): Promise<void> {
   const deadline = performance.now() + timeoutMs;
   while (!(await isDone())) {
     if (performance.now() > deadline) throw new Error(`waited in vain until ${what}`);

@@ -98,6 +98,18 @@ function packagedService(): void {
     expect(await shown('MainPID')).toEqual(before);
   });
 
+  it('keeps running through an upgrade, with its old files', async () => {
+    const [pid] = await shown('MainPID');
+    const page = 'usr/share/farm/dist/page/files/index.html';
+    expect(await server.run(`echo old >/${page}; dpkg -i packages/farm_*.deb`)).toContain(
+      'Run: systemctl restart farm\n',
+    );
+    expect(await shown('MainPID')).toEqual([pid]);
+    expect(await server.run(`cat /proc/${pid}/root/${page}; dpkg --verify farm | grep -v ^missing || true`)).toBe(
+      'old',
+    );
+  });
+
   it('restarts after a kill and on request', async () => {
     const [first] = await shown('MainPID');
     await server.run(`kill -KILL ${first}`);

@@ -1,0 +1,122 @@
+// Types README's quick start, word for word, at the terminal of a bare Debian, until a PC in QEMU has booted from it.
+// The only addition is the kernel arguments that an emulated PC needs. The consoles' logs stay in .farm/quick-start.
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { stripVTControlCharacters } from 'node:util';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { documentedCommands, isShown } from '../support/documented.ts';
+import { kernelArgs, top } from '../support/farm-under-test.ts';
+import { EmulatedPc, netbootArguments, nicArguments, until } from './failover/emulated-pc.ts';
+import { type BareServer, inNamespaces, inQemu, prompt } from './quick-start/bare-server.ts';
+import { Switches } from './quick-start/switches.ts';
+
+const scratch = join(top, '.farm', 'quick-start');
+const [, firstBlock = ''] =
+  /^## Quick start\n.*?\n\n((?: {4}[^\n]*\n)+)/ms.exec(readFileSync(join(top, 'README.md'), 'utf8')) ?? [];
+const quickStart = documentedCommands(firstBlock);
+/** The longest step is the image build of an emulated server. */
+const stepMs = 4 * 3_600_000;
+let deb = '';
+
+beforeAll(async () => {
+  const { debianPackages } = await import(join(top, 'scripts/ready.mjs'));
+  debianPackages(['slirp4netns']);
+  const args = [join(top, 'scripts/package-deb.mjs'), '--with-node', '--out', scratch];
+  deb = execFileSync(process.execPath, args, { encoding: 'utf8' }).trim();
+}, 900_000);
+
+interface Typed {
+  /** The output that README shows. A question that it does not answer with `y` gets its default. */
+  readonly shown?: string | undefined;
+  /** What to do, once each, when the screen matches. */
+  readonly reactions?: ReadonlyMap<RegExp, () => void>;
+}
+
+/** Returns what the command has printed, and throws if it fails. */
+async function type(server: BareServer, command: string, { shown = '', reactions }: Typed = {}): Promise<string> {
+  const from = server.output().length;
+  const screen = () => stripVTControlCharacters(server.output().slice(from)).replaceAll('\r', '');
+  const waiting = new Map(reactions);
+  const answered = new Set<string>();
+  server.type(command);
+  const isDone = (): boolean => {
+    const text = screen();
+    const [question] = /.*\[y\/n\] $/i.exec(text) ?? [];
+    if (question !== undefined && !answered.has(question)) {
+      answered.add(question);
+      server.type(shown.split('\n').includes(`${question}y`) ? 'y' : '');
+    }
+    for (const [sign, react] of waiting) if (sign.test(text) && waiting.delete(sign)) react();
+    return prompt.test(text);
+  };
+  await until(`${command} has ended`, isDone, stepMs);
+  const printed = screen().replace(/^.*\n/, '').replace(prompt, '');
+  expect(prompt.exec(screen())?.[1], `${command}\n${printed.slice(-3000)}`).toBe('0');
+  return printed;
+}
+
+const ownNode = '/usr/libexec/farm/nodejs/bin/node';
+
+describe.each([
+  { name: 'Debian 12 in namespaces', start: inNamespaces, suite: 'bookworm', node: ownNode },
+  { name: 'Debian 13 in namespaces', start: inNamespaces, suite: 'trixie', node: '/usr/bin/node' },
+  { name: 'Debian 12 in QEMU', start: inQemu, suite: 'bookworm', node: ownNode },
+])('$name', { timeout: 2 * stepMs }, ({ name, start, suite, node }) => {
+  const directory = join(scratch, name.replaceAll(' ', '-'));
+  const switches = new Switches();
+  const hardware = ['-m', '512', ...netbootArguments, ...nicArguments('pc', '52:54:00:12:34:56')];
+  const pc = new EmulatedPc(switches.space, join(directory, 'pc.log'), hardware);
+  let server: BareServer;
+  const mainPid = '$(systemctl show farm -P MainPID)';
+
+  beforeAll(async () => {
+    rmSync(directory, { recursive: true, force: true });
+    mkdirSync(directory);
+    await switches.open();
+    switches.addTap('pc', 'pcs');
+    server = await start({ suite, switches, directory, deb });
+    await until('root has a shell', () => prompt.test(stripVTControlCharacters(server.output())));
+  }, 1_800_000);
+
+  afterAll(async () => {
+    await pc.cutPower();
+    await server?.end();
+    switches.close();
+    rmSync(join(directory, 'disk'), { force: true });
+  }, 300_000);
+
+  test('five commands lead to a PC that is up', async () => {
+    expect(quickStart.length).toBeLessThanOrEqual(5);
+    await type(server, '! command -v node npm mmdebstrap');
+    const reactions = new Map([
+      [/^waiting for 1 machine/m, () => pc.powerOn()],
+      [/^n1 .* up /m, () => server.type('q')],
+    ]);
+    for (const { command, output } of quickStart) {
+      const printed = await type(server, command, { shown: output, reactions });
+      if (output !== undefined) expect(isShown(output, printed), printed).toBe(true);
+      if (command.startsWith('farm init '))
+        await type(
+          server,
+          `sed -i 's/# kernel_args: .*/kernel_args: ${JSON.stringify(kernelArgs.split(' '))}/' /srv/farm/farm.yaml`,
+        );
+    }
+    expect(await type(server, 'farm -C /srv/farm ssh n1 -- id -un')).toMatch(/\broot\n$/);
+  });
+
+  test(`the server runs on ${node}`, async () => {
+    expect(await type(server, `readlink /proc/${mainPid}/exe`)).toBe(`${node}\n`);
+  });
+
+  test('an upgrade leaves the server its own Node.js, and the PC stays up through the restart', async () => {
+    const before = await type(server, `echo ${mainPid}`);
+    await type(server, 'touch /usr/libexec/farm/old && dpkg -i farm_*.deb && rm /usr/libexec/farm/old');
+    expect(await type(server, `echo ${mainPid}`)).toBe(before);
+    const kept = await type(server, `ls /proc/${mainPid}/root/usr/libexec/farm`);
+    expect(kept.includes('old')).toBe(node === ownNode);
+    expect(await type(server, 'farm -C /srv/farm add-node 52:54:00:12:34:57')).toMatch(/^n2 {2}id 2 .*\n$/);
+    await type(server, 'systemctl restart farm');
+    expect(await type(server, 'farm -C /srv/farm ssh n1 -- ls /usr/lib/farm')).toContain('farm-agent.mjs');
+  });
+});

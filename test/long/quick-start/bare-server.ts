@@ -1,0 +1,111 @@
+// A Debian that has just been installed, in namespaces or in QEMU, with root's terminal. It has systemd and ifupdown,
+// an uplink on eth0, an unconfigured eth1, and neither Node.js nor package lists.
+import { execFileSync } from 'node:child_process';
+import { appendFileSync, copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { labKernelArgs } from '../../../src/lab/lab.ts';
+import { debianRoot, startFreshServer } from '../../support/fresh-debian.ts';
+import { EmulatedPc, nicArguments } from '../failover/emulated-pc.ts';
+import { type Switches, uplink } from './switches.ts';
+
+export interface BareServer {
+  /** All that the terminal has shown. */
+  readonly output: () => string;
+  readonly type: (line: string) => void;
+  readonly end: () => Promise<void>;
+}
+
+export interface Place {
+  readonly suite: string;
+  readonly switches: Switches;
+  /** Gets `server.log`, and the disk. */
+  readonly directory: string;
+  /** The package, which is put into the shell's directory. */
+  readonly deb: string;
+}
+
+/** The shell's prompt has the status of the last command. */
+export const prompt = /\[status (\d+)\]# $/;
+
+const system = ['systemd-sysv', 'dbus', 'udev', 'kmod', 'ifupdown', 'iproute2', 'login'];
+const withoutLists = ['--customize-hook=find "$1/var/lib/apt/lists" -type f -delete'];
+
+const files = {
+  'etc/network/interfaces': `source /etc/network/interfaces.d/*
+auto lo
+iface lo inet loopback
+allow-hotplug eth0
+iface eth0 inet static
+    address ${uplink.address}
+    gateway ${uplink.router}
+`,
+  'etc/resolv.conf': `nameserver ${uplink.nameServer}\n`,
+  'root/.bash_profile': "cd /srv; stty rows 40 columns 200; export TERM=xterm; PS1='[status $?]# '\n",
+};
+
+function put(root: string, texts: Readonly<Record<string, string>>): void {
+  for (const [path, text] of Object.entries(texts)) {
+    mkdirSync(dirname(join(root, path)), { recursive: true });
+    writeFileSync(join(root, path), text);
+  }
+}
+
+export async function inNamespaces({ suite, switches, directory, deb }: Place): Promise<BareServer> {
+  const root = debianRoot(`bare-${suite}`, system, withoutLists, suite);
+  const { srv, pid, run, spawn, end } = await startFreshServer({ systemd: true, root });
+  try {
+    copyFileSync(deb, join(srv, basename(deb)));
+    await run('until [ -S /run/systemd/private ]; do sleep 0.1; done; systemctl is-system-running --wait || true');
+    put(`/proc/${pid}/root`, files);
+    switches.addNic('eth0', 'uplink', pid);
+    switches.addNic('eth1', 'pcs', pid);
+    await run('ifup eth0');
+  } catch (error) {
+    await end();
+    throw error;
+  }
+  const shell = spawn('script', ['--quiet', '--flush', '--command', 'bash --login', '/dev/null']);
+  let output = '';
+  shell.stdout.setEncoding('utf8').on('data', (text: string) => {
+    output += text;
+    appendFileSync(join(directory, 'server.log'), text);
+  });
+  return {
+    output: () => output,
+    type: (line) => void shell.stdin.write(`${line}\n`),
+    async end() {
+      shell.kill('SIGKILL');
+      await end();
+    },
+  };
+}
+
+/** It boots Debian's own kernel and initramfs. */
+export async function inQemu({ suite, switches, directory, deb }: Place): Promise<BareServer> {
+  const root = debianRoot(`bare-${suite}-vm`, [...system, 'linux-image-cloud-amd64'], withoutLists, suite);
+  const [additions, disk] = [join(directory, 'additions'), join(directory, 'disk')];
+  put(additions, {
+    ...files,
+    'etc/hostname': 'server\n',
+    'etc/hosts': '127.0.0.1 localhost server\n',
+    'etc/systemd/system/serial-getty@ttyS0.service.d/test.conf':
+      '[Service]\nExecStart=\nExecStart=-/sbin/agetty --autologin root %I xterm\n',
+    'etc/systemd/system.conf.d/emulated.conf': '[Manager]\nDefaultTimeoutStartSec=600\n',
+  });
+  mkdirSync(join(additions, 'srv'));
+  copyFileSync(deb, join(additions, 'srv', basename(deb)));
+  const makeDisk = /* sh */ `mkdir "$3.root" && mount -t overlay -o "lowerdir=$1:$2" overlay "$3.root" &&
+    mke2fs -q -t ext4 -d "$3.root" "$3" 10G`;
+  execFileSync('unshare', ['--mount', 'sh', '-c', makeDisk, 'sh', additions, root, disk]);
+  switches.addTap('server0', 'uplink');
+  switches.addTap('server1', 'pcs');
+  const machine = new EmulatedPc(switches.space, join(directory, 'server.log'), [
+    ...['-m', '2048', '-kernel', join(root, 'vmlinuz'), '-initrd', join(root, 'initrd.img')],
+    ...['-append', `${labKernelArgs} quiet root=/dev/vda rw net.ifnames=0`],
+    ...['-drive', `if=virtio,format=raw,cache=unsafe,file=${disk}`],
+    ...nicArguments('server0', '52:54:00:00:02:00'),
+    ...nicArguments('server1', '52:54:00:00:02:01'),
+  ]);
+  machine.powerOn();
+  return { output: () => machine.output, type: (line) => machine.type(line), end: () => machine.cutPower() };
+}

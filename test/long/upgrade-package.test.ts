@@ -1,0 +1,64 @@
+// Upgrades the Debian package of 0.4.0, built from git, under its running server on Debian 13. Needs root, but no QEMU.
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import manifest from '../../package.json' with { type: 'json' };
+import { top } from '../support/farm-under-test.ts';
+import { type FreshServer, startFreshServer } from '../support/fresh-debian.ts';
+import { releasedSource } from '../support/released-package.ts';
+
+let server: FreshServer;
+const run = (script: string) => server.run(`export FARM_DIR=/srv/room; ${script}`);
+const upgrade = 'dpkg -i farm_*_amd64.deb 2>&1';
+const mainPid = '$(systemctl show farm -P MainPID)';
+const servedVersion = `grep '"version"' /proc/${mainPid}/root/usr/share/farm/package.json`;
+
+/** The server reads farm.yaml in a new process, which loads further code and the templates. */
+async function expectReloadToWork(id: number): Promise<void> {
+  await run(`echo '  n${id}: { id: ${id}, mac: "52:54:00:00:00:0${id}", ip: 10.11.0.2${id} }' >> room/farm.yaml`);
+  await expect.poll(() => run('farm status --json'), { timeout: 60_000, interval: 1000 }).toContain(`"n${id}"`);
+}
+
+beforeAll(async () => {
+  server = await startFreshServer({ systemd: true });
+  const build = (source: string, ...options: readonly string[]) =>
+    execFileSync(process.execPath, [join(source, 'scripts/package-deb.mjs'), '--out', server.srv, ...options], {
+      env: { ...process.env, SOURCE_DATE_EPOCH: '1763740800' },
+    });
+  build(releasedSource('c195cb62'));
+  build(top, '--with-node');
+  await run(`until [ -S /run/systemd/private ]; do sleep 0.1; done; systemctl is-system-running --wait || true
+    dpkg -i farm_0.4.0_all.deb; apt-mark auto nodejs
+    ip link add eth1 up type veth peer name pc; ip link set pc up; ip address add 10.11.0.1/24 dev eth1
+    farm init room --interface eth1; sed -i 's/^nodes:.*/nodes:/' room/farm.yaml`);
+}, 1_800_000);
+afterAll(() => server?.end());
+
+test('the upgrade is refused while a server runs that is no service', { timeout: 300_000 }, async () => {
+  const output = await run(`farm serve > serve.log & until grep -q serve.ready serve.log; do kill -0 $!; sleep 0.2; done
+    ${upgrade} || echo failed; kill $!; wait $!; farm --version; dpkg -s farm | grep ^Status`);
+  expect(output).toMatch(/which is not a service made by farm unit:\n {2}pid \d+: node \/usr\/bin\/farm serve/);
+  expect(output).toMatch(/\nfailed\n0\.4\.0\nStatus: install ok installed$/);
+});
+
+test('a service goes on with its old files, and still follows farm.yaml', { timeout: 300_000 }, async () => {
+  await run('farm unit --install');
+  const before = await run(`echo ${mainPid}`);
+  expect(await run(upgrade)).toMatch(/To finish the upgrade from 0\.4\.0:.*Run: systemctl restart farm\n/s);
+  expect(await run('farm --version')).toBe(manifest.version);
+  await expectReloadToWork(1);
+  expect(await run('farm doctor || [ $? = 1 ]')).toMatch(/programs +installed/);
+  await run(upgrade);
+  await expectReloadToWork(2);
+  expect(await run(`echo ${mainPid}; ${servedVersion}`)).toBe(`${before}\n  "version": "0.4.0",`);
+});
+
+test("0.4.0's unit then starts the new version, and apt keeps the Node.js that it names", {
+  timeout: 300_000,
+}, async () => {
+  expect(await run('systemctl cat farm')).toContain('\nExecStart=/usr/bin/node /usr/share/farm/bin/farm ');
+  expect(await run('apt-get autoremove --simulate')).not.toContain('Remv nodejs');
+  expect(await run(`systemctl restart farm; ${servedVersion}`)).toContain(`"${manifest.version}"`);
+  await expectReloadToWork(3);
+  expect(await run('cat /proc/[0-9]*/mountinfo 2>/dev/null | grep -c farm-before-upgrade || true')).toBe('0');
+});
