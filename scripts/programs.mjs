@@ -52,10 +52,7 @@ try {
     writeFileSync(join(work, place), text);
   }
   // /bin/sh is dash on Debian and the similar ash in the initramfs. Both support `local` and other extensions to POSIX.
-  for (const [language, shell] of [
-    ['sh', 'dash'],
-    ['bash', 'bash'],
-  ])
+  for (const [language, shell] of Object.entries({ sh: 'dash', bash: 'bash' }))
     run('shellcheck', [`--shell=${shell}`, `--exclude=${Object.keys(exclusions)}`, ...placesOf(language)]);
   for (const place of placesOf('perl')) run('perl', [`-I${join(top, 'src/helpers')}`, '-Mstrict', '-wc', place]);
   run('perlcritic', ['--quiet', '--profile', join(top, 'scripts/perlcriticrc'), ...placesOf('perl')]);

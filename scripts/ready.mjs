@@ -120,7 +120,9 @@ export const pagePackages = ['chromium', 'fonts-dejavu-core', 'iproute2', 'opens
 export const needsAllLinters = process.getuid?.() === 0 || process.env['CI'] !== undefined;
 
 /** Linters used by scripts/programs.mjs. */
-export const checkPackages = needsAllLinters ? ['clang-format', 'cppcheck', 'libperl-critic-perl', 'perl-base', 'pyflakes3', 'shellcheck'] : [];
+export const checkPackages = needsAllLinters
+  ? ['clang-format', 'cppcheck', 'libperl-critic-perl', 'perl-base', 'pyflakes3', 'shellcheck']
+  : [];
 
 /** Programs that the checks in test/released/ start. */
 export const releasedPackages = [

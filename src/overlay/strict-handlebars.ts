@@ -50,7 +50,11 @@ interface Compiled {
 }
 
 /** Compiling takes far longer than rendering for a few nodes. */
-const compiled = new LruCache<string, Compiled>({ maxEntries: 512, maxWeight: 1 << 19, weigh: (one) => one.characters });
+const compiled = new LruCache<string, Compiled>({
+  maxEntries: 512,
+  maxWeight: 1 << 19,
+  weigh: (one) => one.characters,
+});
 
 function compileOnce(text: string): Compiled {
   const known = compiled.get(text);
