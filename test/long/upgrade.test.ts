@@ -1,85 +1,31 @@
 // Upgrades a running farm from 0.2.0, built from git, as docs/server/upgrading.md and the changelog say. Needs root.
 
-import { spawnSync } from 'node:child_process';
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { parseDocument } from 'yaml';
 import type { FindingJson } from '../../src/farm/explain/finding.ts';
 import type { JobOverview } from '../../src/farm/jobs/messages.ts';
-import type { Lab } from '../../src/lab/lab.ts';
-import { labOf, onConsole, prepareForTests, top, waitForNodes } from '../support/farm-under-test.ts';
-import { install, pack, releasedImages, releasedPackage, run } from '../support/released-package.ts';
+import { ReleasedLab } from './upgrade/released-lab.ts';
 
-const released = '50022bf';
-const scratch = join(top, '.farm', 'upgrade');
-const directory = join(scratch, 'lab');
-const program = join(scratch, 'prefix/bin/farm');
 const names = ['n1', 'n2', 'n3'];
+const lab = new ReleasedLab('50022bf', names);
+const { farm, farmJson, on, reboot, versionsInCluster } = lab;
 const patiently = { timeout: 600_000, interval: 2000 };
 
 const counting = 'sh -c "i=0; until [ -e /run/counted ]; do i=\\$((i+1)); echo \\$i; sleep 0.5; done"';
 
-const farm = (...args: readonly string[]): string => run(directory, program, ...args);
-
-/** For commands whose exit status tells of the farm's state. */
-const farmJson = (...args: readonly string[]) =>
-  JSON.parse(spawnSync(program, [...args, '--json'], { cwd: directory, encoding: 'utf8' }).stdout);
-
-function makeReleasedFarm(): void {
-  rmSync(scratch, { recursive: true, force: true });
-  mkdirSync(scratch);
-  install(scratch, releasedPackage(released));
-  const network = ['--interface', 'farm0', '--address', '10.11.0.1/24', '--range', '10.11.0.11-10.11.0.99'];
-  run(scratch, program, 'init', directory, ...network);
-  run(scratch, 'cp', '-a', releasedImages(released, program), directory);
-  farm('add-node', ...names.map((_, index) => `52:54:00:aa:03:0${index + 1}`));
-  prepareForTests(directory);
-  const config = join(directory, 'farm.yaml');
-  const text = parseDocument(readFileSync(config, 'utf8'));
-  text.setIn(['profiles', 'default', 'shared'], [{ path: '/home', squash: 'none' }]);
-  text.setIn(['profiles', 'default', 'openmosix'], { adopt: 'users' });
-  writeFileSync(config, String(text));
-}
-
 describe('an upgrade in place', { timeout: 1_800_000 }, () => {
-  let lab: Lab;
   let job: string;
 
-  const on = (node: string, line: string) => onConsole(lab, node, line, 400);
   const jobs = (): JobOverview['jobs'] => farmJson('job', 'list').jobs;
   const imageFindings = (): readonly FindingJson[] =>
     farmJson('doctor').filter(({ check, state }: FindingJson) => check.startsWith('image') && state !== 'ok');
-
-  /** Resolves when all nodes see each other, and returns the versions of their agents. */
-  async function versionsInCluster(since = 0): Promise<readonly (string | undefined)[]> {
-    const nodes = await waitForNodes(
-      directory,
-      names,
-      ({ agent, lastSeen = 0 }) => lastSeen > since && agent?.takesJobs === true && agent.counts.alive === 2,
-      600,
-    );
-    return nodes.map(({ agent }) => agent?.version);
-  }
-
-  async function reboot(node: string): Promise<void> {
-    const now = Date.now();
-    await on(node, '(sleep 1; systemctl reboot) &');
-    await waitForNodes(directory, [node], ({ stage, bootedAt = 0 }) => stage === 'up' && bootedAt > now, 600);
-    expect(await on(node, 'systemctl is-system-running --wait')).toBe('running');
-  }
 
   async function countsOn(node: number): Promise<void> {
     await expect.poll(jobs, patiently).toMatchObject([{ node, state: 'running' }]);
     await on('n1', 'N=$(wc -l </run/count); until [ $(wc -l </run/count) -gt $((N + 3)) ]; do sleep 1; done');
   }
 
-  beforeAll(async () => {
-    makeReleasedFarm();
-    lab = await labOf(directory, { program });
-  }, 1_800_000);
-
-  afterAll(() => lab?.down());
+  beforeAll(() => lab.start(), 1_800_000);
+  afterAll(() => lab.down());
 
   it('begins with open files, a moved job and a checkpoint', async () => {
     expect(await versionsInCluster()).toEqual(['0.1.0', '0.1.0', '0.1.0']);
@@ -91,9 +37,8 @@ describe('an upgrade in place', { timeout: 1_800_000 }, () => {
   });
 
   it('keeps files, locks and the job', async () => {
-    install(scratch, pack(top, scratch));
-    await lab.killServe('SIGTERM');
-    await lab.restartServe();
+    lab.installCurrent();
+    await lab.restartServer('SIGTERM');
     expect(await versionsInCluster(Date.now())).toEqual(['0.1.0', '0.1.0', '0.1.0']);
     for (const node of names) {
       const write = 'echo new >&7; echo new >&8; sync; echo 3 >/proc/sys/vm/drop_caches';
