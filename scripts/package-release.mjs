@@ -1,7 +1,7 @@
 // npm run package: builds all files of a release from the current commit, and SHA256SUMS. They are the Debian packages
 // with and without Node.js, the npm tarball, the kit for servers without apt, the list of the Debian packages that the
 // kit is taken from, and the source. Needs micromamba, and root or user namespaces to build the kit's image.
-// --kit-from FARM takes that farm's image debian-13 instead.
+// They go into .farm/farm-VERSION, or --out DIR. --kit-from FARM takes that farm's image debian-13 instead.
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -11,12 +11,9 @@ import { readOptions } from './options.mjs';
 import { requireMicromamba } from './package-node.mjs';
 import { ready, top } from './ready.mjs';
 
+const { values } = readOptions(import.meta.url, { out: { type: 'string' }, 'kit-from': { type: 'string' } });
 const { version } = JSON.parse(readFileSync(join(top, 'package.json'), 'utf8'));
-const { values } = readOptions(import.meta.url, {
-  out: { type: 'string', default: join(top, '.farm', `farm-${version}`) },
-  'kit-from': { type: 'string' },
-});
-const out = resolve(values.out);
+const out = resolve(values.out ?? join(top, '.farm', `farm-${version}`));
 
 const changes = execFileSync('git', ['status', '--porcelain'], { cwd: top, encoding: 'utf8' });
 if (changes !== '') {

@@ -63,6 +63,7 @@ const reviewed: Readonly<Record<string, Readonly<Record<string, number>>>> = {
     'src/lab/socket-paths.ts': 2,
   },
   'the same call has created it': {
+    'scripts/abilities.mjs': 1,
     'scripts/package-deb.mjs': 1,
     'scripts/package-pin.mjs': 1,
     'scripts/package-release.mjs': 1,
