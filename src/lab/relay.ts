@@ -3,6 +3,9 @@
 import type { Duplex, Readable, Writable } from 'node:stream';
 import { lineSplitter } from './line-splitter.ts';
 
+/** One reader that has stopped must not hold up the others, so its connection is closed instead. */
+const maxUnreadBytes = 16 << 20;
+
 export class Relay {
   private readonly output: Writable;
   private readonly connections = new Map<number, Duplex>();
@@ -16,8 +19,9 @@ export class Relay {
       const number = Number(word);
       if (open !== undefined && number > this.lastNumber) this.carry(number, open());
       const connection = this.connections.get(number);
-      if (bytes !== undefined) connection?.write(Buffer.from(bytes, 'base64'));
-      else connection?.end();
+      if (bytes === undefined) connection?.end();
+      else if (connection !== undefined && connection.writableLength > maxUnreadBytes) connection.destroy();
+      else connection?.write(Buffer.from(bytes, 'base64'));
     };
     input.on('data', lineSplitter(receive));
     input.on('close', () => {

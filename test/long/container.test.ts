@@ -47,6 +47,7 @@ describe('an unprivileged container', { timeout: 3_600_000 }, () => {
     expect(await typed(`${farm} lab up`, 2)).toContain('root lacks CAP_SYS_ADMIN and CAP_NET_ADMIN');
     expect(await typed(`${farm} image exec --discard debian-13 -- true`, 2)).toContain('needs CAP_SYS_ADMIN');
     expect(await typed(`setpriv --bounding-set -sys_chroot ${farm} image build`, 2)).toContain('needs CAP_SYS_CHROOT');
+    expect(await typed(`setpriv --bounding-set -mknod ${farm} image build`, 2)).toContain('--cap-add CAP_MKNOD');
     expect(await typed(asAnn('npm run demo -- --rebuild'), 2)).toContain('requires root or a user namespace');
   });
 

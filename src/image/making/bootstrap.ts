@@ -20,6 +20,7 @@ import { hookFailure, isReportLine } from './hook-failure.ts';
 import { prepareHooks } from './hooks.ts';
 import { withoutInitrd } from './kernel-tools.ts';
 import { localeArguments } from './locale-arguments.ts';
+import { killStrayProcesses } from './stray-processes.ts';
 
 /** mmdebstrap output that does not indicate progress. */
 const uninteresting =
@@ -72,10 +73,13 @@ export async function bootstrap<T>(
     stdio: ['ignore', 'pipe', 'pipe'],
     detached: true,
   });
+  const { pid } = child;
+  if (mode === 'chroot' && pid !== undefined)
+    child.once('exit', () => killStrayProcesses(pid, options.temporaryDirectory));
   // SIGKILL is safe when all its files are in our directory; otherwise let it clean up.
   const stop = (): void => {
-    if (child.pid !== undefined && child.exitCode === null && child.signalCode === null)
-      process.kill(-child.pid, isRoot ? 'SIGKILL' : 'SIGTERM');
+    if (pid !== undefined && child.exitCode === null && child.signalCode === null)
+      process.kill(-pid, isRoot ? 'SIGKILL' : 'SIGTERM');
   };
   options.signal.addEventListener('abort', stop, { once: true });
   const stderrLines: string[] = [];

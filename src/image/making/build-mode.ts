@@ -1,4 +1,6 @@
 // Finds out how this process can be root in the image that it builds, which the packages' scripts need.
+import { rmSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { errorMessage, FarmError } from '../../base/errors.ts';
 import { type Capability, missingCapabilities } from '../../base/installed/privileges.ts';
 import { failureOf, run } from '../../base/processes.ts';
@@ -23,8 +25,8 @@ const capabilities: readonly Capability[] = [
   'CAP_SYS_CHROOT',
 ];
 
-/** Throws `FarmError` `image.privilege`, which names what is missing. */
-export async function chooseBuildMode(): Promise<BuildMode> {
+/** `directory` is that of the build. Throws `FarmError` `image.privilege`, which names what is missing. */
+export async function chooseBuildMode(directory: string): Promise<BuildMode> {
   if (process.geteuid?.() !== 0) return requireUserNamespace();
   const missing = missingCapabilities(capabilities);
   if (missing.length > 0)
@@ -33,7 +35,23 @@ export async function chooseBuildMode(): Promise<BuildMode> {
       `building an image needs ${missing.join(', ')}, which root lacks here`,
       `start the container with: ${missing.map((name) => `--cap-add ${name}`).join(' ')}`,
     );
-  return (await failureOf(run('unshare', [...rootNamespaces, 'true']))) === undefined ? 'root' : 'chroot';
+  if ((await failureOf(run('unshare', [...rootNamespaces, 'true']))) === undefined) return 'root';
+  await requireDevices(directory);
+  return 'chroot';
+}
+
+/** Without mounts, mmdebstrap must make the root's /dev/null. Otherwise scripts would write to a file of that name. */
+async function requireDevices(directory: string): Promise<void> {
+  const device = join(directory, 'null');
+  const failure = await failureOf(run('sh', ['-ec', /* sh */ 'mknod "$1" c 1 3; echo >"$1"', 'sh', device]));
+  rmSync(device, { force: true });
+  if (failure !== undefined)
+    throw new FarmError(
+      'image.privilege',
+      `building an image needs mounts or device files, and root can make neither in ${dirname(directory)}`,
+      'start the container with --cap-add CAP_MKNOD, or a rootless one with --cap-add CAP_SYS_ADMIN',
+      failure,
+    );
 }
 
 async function requireUserNamespace(): Promise<'unshare'> {

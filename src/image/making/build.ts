@@ -77,7 +77,7 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
   try {
     await requireSquashTools();
     await requireMmdebstrap();
-    const mode = await chooseBuildMode();
+    const mode = await chooseBuildMode(building);
     options.onMode?.(mode);
     onProgress(steps[0]);
     const { aside, entries, attributes, lostAttributes, bytes } = await makeRoot(
