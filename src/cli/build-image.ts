@@ -22,7 +22,7 @@ import { imageKeyFile } from '../server/node-files.ts';
 import { currentVersion, followIds } from './id-warnings.ts';
 import { openInterrupts } from './interrupts.ts';
 import { agentDirectory } from './package.ts';
-import { printWarnings } from './print-warnings.ts';
+import { firmwareNotes, printWarnings } from './print-warnings.ts';
 import { openProgress } from './progress.ts';
 import { sizeText } from './text.ts';
 
@@ -77,11 +77,7 @@ export async function buildWithProgress(farm: string, recipe: string, sign = fal
     progress.done(
       `${sizes.join(', ')}; ${initramfs.modules} modules in the initramfs, unpacked ${sizeText(initramfs.unpackedBytes)}`,
     );
-    const { lacksFirmware = [] } = initramfs;
-    if (lacksFirmware.length > 0)
-      progress.done(
-        `note: no firmware for the drivers ${lacksFirmware.join(', ')}; some devices need it (docs/images/building.md)`,
-      );
+    for (const note of firmwareNotes(initramfs.lacksFirmware)) progress.done(note);
     if (image.losingCapabilities.length > 0)
       progress.done(
         `note: ${lostCapabilitiesMessage(image.losingCapabilities)}; docs/images/software.md says what to do`,

@@ -1,6 +1,6 @@
 // Tests farm image import from directories and tarballs, and kernel selection, with real tar, mksquashfs, zstd and
 // busybox.
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import {
   copyFileSync,
   cpSync,
@@ -21,6 +21,7 @@ import { importImage } from '../../src/image/making/import.ts';
 import { rootSource } from '../../src/image/root/root-source.ts';
 import { verifyVersion } from '../../src/image/verify.ts';
 import { bootableKernel as kernel, makeBootableRoot as makeRoot } from '../support/bootable-root.ts';
+import { command } from '../support/farm-under-test.ts';
 import { makeImage } from '../support/made-image.ts';
 
 let top: string;
@@ -117,6 +118,23 @@ describe('a root directory', () => {
 
   it('boots the requested kernel', async () => {
     expect((await imported(join(top, 'root'), '6.1.0-9')).manifest.kernel.release).toBe('6.1.0-9');
+  });
+
+  it('tells the way back when it replaces a version and has no init', async () => {
+    writeFileSync(
+      join(top, 'farm.yaml'),
+      'name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\n',
+    );
+    const words = ['-C', top, 'image', 'import', 'own', join(top, 'root'), '--busybox', '/bin/busybox'];
+    const run = () => spawnSync(process.execPath, [command, ...words], { encoding: 'utf8' });
+    mkdirSync(join(top, 'root/sbin'));
+    writeFileSync(join(top, 'root/sbin/init'), '');
+    expect(run()).toMatchObject({ status: 0, stderr: expect.not.stringContaining('rollback') });
+    rmSync(join(top, 'root/sbin/init'));
+    expect(run()).toMatchObject({
+      status: 0,
+      stderr: expect.stringMatching(/no \/sbin\/init.*\n.*image rollback own\n/),
+    });
   });
 });
 

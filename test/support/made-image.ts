@@ -12,6 +12,7 @@ export interface MadeImage {
   /** File contents by root-relative path. */
   readonly files: Readonly<Record<string, string>>;
   readonly packages?: Readonly<Record<string, string>>;
+  readonly release?: string;
   /** Milliseconds since the epoch. */
   readonly built?: number;
 }
@@ -21,7 +22,7 @@ const epoch = 1_750_000_000;
 /** Publishes an image in `images` and returns its version. */
 export async function makeImage(
   images: string,
-  { name, files, packages = {}, built = epoch * 1000 }: MadeImage,
+  { name, files, packages = {}, release = '6.12.1-amd64', built = epoch * 1000 }: MadeImage,
 ): Promise<string> {
   const directory = join(images, name);
   const building = openBuildDirectory(directory);
@@ -56,7 +57,7 @@ export async function makeImage(
     format: 1,
     suite: 'trixie',
     epoch,
-    kernel: { release: '6.12.1-amd64', package: 'linux-image-amd64', packageVersion: '6.12.1-1' },
+    kernel: { release, package: 'linux-image-amd64', packageVersion: '6.12.1-1' },
     contents,
     root: { paths: entries.length, bytes: root.bytes },
     initramfs: { modules: 0, unpackedBytes: 9 },

@@ -86,10 +86,15 @@ export function imageDiff(): Command {
       const changes = options.packages === true ? [] : pathChanges(rootOf(before), rootOf(after));
       const files = changes.map((change) => ({ ...change, path: decodedPath(change.path) }));
       const kernel = { before: manifestOf(before).kernel.release, after: manifestOf(after).kernel.release };
+      // An imported kernel may belong to no package that farm knows.
+      const isKernelUnlisted =
+        kernel.before !== kernel.after && !packages.some(({ name }) => name.startsWith('linux-'));
+      const kernelRow = ['changed', 'kernel', '', `${kernel.before} -> ${kernel.after}`];
+      const rows = [...(isKernelUnlisted ? [kernelRow] : []), ...packages.map(packageRow)];
       report(options, { kernel, packages, files }, () =>
-        packages.length + files.length === 0
+        rows.length + files.length === 0
           ? `${nameOf(before)} and ${nameOf(after)} have the same packages${options.packages === true ? '' : ' and files'}\n`
-          : `${table(packages.map(packageRow))}${files.map(fileLine).join('')}`,
+          : `${table(rows)}${files.map(fileLine).join('')}`,
       );
     });
 }

@@ -17,7 +17,7 @@ import { imageKeyFile } from '../../server/node-files.ts';
 import { currentVersion, followIds } from '../id-warnings.ts';
 import { openInterrupts } from '../interrupts.ts';
 import { farmDirectory } from '../options.ts';
-import { printWarnings } from '../print-warnings.ts';
+import { firmwareNotes, printWarnings } from '../print-warnings.ts';
 import { openProgress } from '../progress.ts';
 import { table } from '../text.ts';
 
@@ -95,10 +95,16 @@ async function importWithProgress(farm: string, name: string, source: string, op
       progress.done(`note: ${message}`);
       progress.done(hint);
     }
+    for (const note of firmwareNotes(image.manifest.initramfs.lacksFirmware)) progress.done(note);
     printWarnings(imageSecretFindings(stored));
     followIds(farm, name, before);
     progress.done(reportText(image.report));
     progress.done(`image ${name} ${image.version}, kernel ${image.manifest.kernel.release}`);
+    const obstacle = image.report.find(({ subject, works }) => subject === 'boot' && works === 'no');
+    if (obstacle !== undefined && before !== undefined && before !== currentVersion(farm, name)) {
+      const message = `the nodes of image ${name} get this version at their next boot, but ${obstacle.detail}`;
+      printWarnings([{ message, hint: `to go back, run: farm image rollback ${name}` }]);
+    }
   } finally {
     progress.close();
     interrupts.close();

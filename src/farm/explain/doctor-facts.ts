@@ -3,6 +3,7 @@
 import { readdirSync, readFileSync, statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError, systemCode, unlessError } from '../../base/errors.ts';
+import { listDirectory } from '../../base/files/list-directory.ts';
 import { interfaceAddresses } from '../../base/network/interface-addresses.ts';
 import { run } from '../../base/processes.ts';
 import { imagesDirectory, stateDirectory } from '../config/directory.ts';
@@ -45,7 +46,9 @@ export async function gatherFacts(
     freeBytes: bavail * bsize,
     fullSharedPaths: fullSharedPaths(directory, farm),
     keyMode: keyMode(directory),
-    builtImages: new Set([...wanted].filter((image) => images.current(image) !== undefined)),
+    builtImages: new Set(
+      [...wanted, ...listDirectory(imagesDirectory(directory))].filter((image) => images.current(image) !== undefined),
+    ),
     serverAccounts: accountsFact(farm),
     overlayFaults,
     maxNeighbours: neighbourTableLimit(),

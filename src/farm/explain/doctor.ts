@@ -222,6 +222,9 @@ function ports({ ports: tried, serving }: ServerFacts): readonly Finding[] {
 
 function images({ profiles, nodes: all }: Farm, { builtImages, damagedImages = [] }: ServerFacts): readonly Finding[] {
   const wanted = new Set([...profiles, ...all.map(({ profile }) => profile)].map(({ image }) => image));
+  const unused = [...builtImages].filter((image) => !wanted.has(image));
+  const otherwise =
+    unused.length === 0 ? '' : `; or set the profile's \`image\` in farm.yaml to ${unused.join(' or ')}`;
   return [...wanted].map((image) => {
     const damage = damagedImages.find((each) => each.image === image);
     if (damage !== undefined)
@@ -232,7 +235,7 @@ function images({ profiles, nodes: all }: Farm, { builtImages, damagedImages = [
           check: `image ${image}`,
           state: 'bad',
           message: 'the image is not built, so its nodes have nothing to boot',
-          hint: makeImageCommand(image),
+          hint: makeImageCommand(image) + otherwise,
         };
   });
 }

@@ -1,5 +1,5 @@
 // Finds the kernels and their modules in a root file system, for any distribution's layout.
-import { closeSync, openSync, readSync } from 'node:fs';
+import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { FarmError } from '../../base/errors.ts';
 import { type RootFiles, resolveFileInRoot } from '../root/links.ts';
 
@@ -79,6 +79,31 @@ function modulesOf(files: RootFiles, release: string): string | undefined {
  * protocol, kernel_version).
  */
 export function releaseInKernel(file: string): string | undefined {
+  const head = readKernelHead(file);
+  if (head === undefined) return undefined;
+  const at = head.readUInt16LE(0x20e);
+  if (at === 0 || at + 0x200 >= head.length) return undefined;
+  return /^[\w.+~-]{1,64}(?= |\0)/.exec(head.toString('latin1', at + 0x200, at + 0x300))?.[0];
+}
+
+/** Throws `image.kernel` if the file is shorter than its header says: setup_sects and syssize of the boot protocol. */
+export function requireWholeKernel(rootDirectory: string, { path }: RootKernel): void {
+  const file = `${rootDirectory}/${path}`;
+  const head = readKernelHead(file);
+  if (head === undefined) return;
+  // syssize is rounded up to 16 bytes.
+  const minBytes = 512 * (head.readUInt8(0x1f1) + 1) + 16 * (head.readUInt32LE(0x1f4) - 1);
+  const { size } = statSync(file);
+  if (size < minBytes)
+    throw new FarmError(
+      'image.kernel',
+      `the kernel /${path} is cut off: it has ${size} bytes, and needs at least ${minBytes}`,
+      'install the kernel in the root again, or copy the root again',
+    );
+}
+
+/** Returns undefined if the file is no x86 kernel. */
+function readKernelHead(file: string): Buffer | undefined {
   const head = Buffer.alloc(0x8000);
   const fd = openSync(file, 'r');
   try {
@@ -86,9 +111,7 @@ export function releaseInKernel(file: string): string | undefined {
   } finally {
     closeSync(fd);
   }
-  const at = head.readUInt16LE(0x20e);
-  if (head.toString('latin1', 0x202, 0x206) !== 'HdrS' || at === 0 || at + 0x200 >= head.length) return undefined;
-  return /^[\w.+~-]{1,64}(?= |\0)/.exec(head.toString('latin1', at + 0x200, at + 0x300))?.[0];
+  return head.toString('latin1', 0x202, 0x206) === 'HdrS' ? head : undefined;
 }
 
 /** Returns a resolver from module paths to server files, following symlinks within the root (`weak-updates`). */

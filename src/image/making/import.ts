@@ -10,7 +10,13 @@ import { buildInitramfs } from '../boot/initramfs.ts';
 import { readKernelConfig } from '../boot/kernel-config.ts';
 import { addModules, copyBootFiles, type KernelDonor } from '../boot/kernel-from.ts';
 import { writeNetBootImage } from '../boot/loader-packages.ts';
-import { chooseKernel, moduleFiles, type RootKernel, releaseInKernel } from '../boot/root-kernel.ts';
+import {
+  chooseKernel,
+  moduleFiles,
+  type RootKernel,
+  releaseInKernel,
+  requireWholeKernel,
+} from '../boot/root-kernel.ts';
 import { translateImageError } from '../failure.ts';
 import { chooseBusybox, requireStatic } from '../fitting/busybox-choice.ts';
 import { type Donor, imageDonor, rootsOf } from '../fitting/donor.ts';
@@ -174,6 +180,7 @@ async function completeRoot(
   const files = new Map([...root.paths()].flatMap((path) => root.entry(path) ?? []).map((each) => [each.path, each]));
   const chosen =
     typeof kernel === 'object' ? kernel : chooseKernel(files, kernel, (path) => releaseInKernel(join(directory, path)));
+  if (!('manifest' in chosen)) requireWholeKernel(directory, chosen);
   const wanted = wantedPrograms(view, 'manifest' in chosen ? chosen.manifest.kernel.release : chosen.release);
   if (wanted.length > 0) onProgress('[1/4] Unpack the root', `adding ${wanted.join(', ')}`);
   await addRuntime(root, collectRuntime(rootsOf(donors), wanted).files);

@@ -256,6 +256,12 @@ describe('farm image verify', () => {
 });
 
 describe('farm image diff', () => {
+  it('shows a new kernel that is of no package', async () => {
+    await makeImage(images, { name: 'old', files: {} });
+    await makeImage(images, { name: 'new', files: {}, release: '6.12.9' });
+    expect(await farm('diff', '--packages', 'old', 'new')).toMatch(/^changed +kernel +6\.12\.1-amd64 -> 6\.12\.9\n$/);
+  });
+
   it('shows packages and files', async () => {
     expect((await farm('diff', `small/${a}`, 'small')).split('\n')).toEqual([
       'changed  package  bash   5.1 -> 5.3',

@@ -124,6 +124,11 @@ describe('farm doctor', () => {
       { builtImages: new Set() },
       /^bad image debian-13: the image is not built.* -> farm image build debian-13/,
     ],
+    [
+      'an image that is not built, beside one that no profile uses',
+      { builtImages: new Set(['rocky']) },
+      /^bad image debian-13: .* -> farm image build debian-13; or set the profile's `image` in farm.yaml to rocky$/,
+    ],
     ['little space', { freeBytes: 1e9 }, /^warn space: 0\.9 GiB are free/],
     [
       'a full disk under /home',

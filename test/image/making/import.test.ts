@@ -1,6 +1,16 @@
 // Tests the import of a root: what the image gets.
 import { execFileSync } from 'node:child_process';
-import { chownSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync } from 'node:fs';
+import {
+  chownSync,
+  lstatSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -9,7 +19,7 @@ import { importImage } from '../../../src/image/making/import.ts';
 import { resolveFileInRoot } from '../../../src/image/root/links.ts';
 import { rootSource } from '../../../src/image/root/root-source.ts';
 import type { Kind } from '../../../src/tree/tree.ts';
-import { makeBootableRoot } from '../../support/bootable-root.ts';
+import { bootableKernel, makeBootableRoot } from '../../support/bootable-root.ts';
 import { makeImage } from '../../support/made-image.ts';
 import { needs } from '../../support/needs.ts';
 
@@ -75,6 +85,22 @@ describe('an imported root', { timeout: 60_000 }, () => {
     const found = paths(await imported(top));
     expect(found).toContain('srv');
     expect(found.filter((path) => path.startsWith('srv/'))).toEqual([]);
+  });
+
+  it('is refused if its kernel is cut off, but not for the rounding of its size', async () => {
+    const kernel = bootableKernel('');
+    kernel.writeUInt32LE((kernel.length - 1024) / 16, 0x1f4);
+    const write = (bytes: number): void => {
+      for (const name of readdirSync(join(top, 'boot')).filter((each) => each.startsWith('vmlinuz-')))
+        writeFileSync(join(top, 'boot', name), kernel.subarray(0, bytes));
+    };
+    write(kernel.length - 17);
+    await expect(imported(top)).rejects.toMatchObject({
+      code: 'image.kernel',
+      message: expect.stringContaining('cut off: it has 8175 bytes'),
+    });
+    write(kernel.length - 15);
+    expect(lstatSync(join(await imported(top), 'kernel')).size).toBe(8177);
   });
 
   it('has the mount points of a node, even if the tar has none', async () => {
