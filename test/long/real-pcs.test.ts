@@ -45,8 +45,8 @@ let lab: Lab;
 beforeAll(async () => {
   directory = makeFarm('real-pcs-test');
   for (const pc of pcs) farm(directory, 'add-node', pc.mac);
-  // Under iPXE, QEMU's 82559 stops receiving for good after a burst of TCP. These loaders get smaller bursts.
-  for (const { name, firmware } of pcs.filter(({ card }) => card === 'i82559er'))
+  // Under iPXE, QEMU's 82559 and PCnet stop receiving for good after a burst of TCP. These loaders get smaller bursts.
+  for (const { name, firmware } of pcs.filter(({ card }) => card === 'i82559er' || card === 'pcnet'))
     farm(directory, 'node', 'set', name, `loader=${firmware === 'bios' ? 'pxelinux' : 'grub'}`);
   setProfile(directory, { shared: ['/home'] });
   mkdirSync(join(directory, 'overlays/root/etc/modprobe.d'), { recursive: true });
