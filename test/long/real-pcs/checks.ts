@@ -22,7 +22,8 @@ export async function bootCompletely(lab: Lab, directory: string, name: string):
   await waitForNodes(directory, [name], ({ reached }) => reached?.root !== undefined, stepSeconds / 2);
   await waitForNodes(directory, [name], ({ stage }) => stage === 'up', stepSeconds);
   const deferred = 'farm-later.target systemd-udev-trigger systemd-timesyncd systemd-logind';
-  const wait = `for unit in ${deferred}; do until systemctl -q is-active $unit; do sleep 5; done; done`;
+  // While systemd is busy, a question may time out, and is then repeated.
+  const wait = `for unit in ${deferred}; do until systemctl -q is-active $unit 2>/dev/null; do sleep 5; done; done`;
   const state = 'udevadm settle; systemctl --failed --no-legend --plain; systemctl is-system-running';
   expect(await onConsole(lab, name, `${wait}; ${state}`, stepSeconds)).toBe('running');
 }
