@@ -32,7 +32,7 @@ const romDirectories = [
 const roms: Readonly<Record<NicModel, string>> = {
   e1000: 'efi-e1000.rom',
   e1000e: 'efi-e1000e.rom',
-  i82559er: 'efi-eepro100.rom',
+  i82559er: 'pxe-eepro100.rom',
   ne2k_pci: 'efi-ne2k_pci.rom',
   pcnet: 'efi-pcnet.rom',
   rtl8139: 'efi-rtl8139.rom',

@@ -25,7 +25,6 @@ const elsewhere: readonly (readonly [RegExp, string])[] = [
   [/^farm serve/, 'needs the NIC eth1: test/interop/serve.test.ts, http-nginx.test.ts'],
   [/^farm user add/, 'asks for a password: test/interop/user-password.test.ts'],
   [/^farm user (hand-out|collect)/, 'needs the homes that farm serve makes: test/interop/school-years.test.ts'],
-  [/^farm status --watch/, 'runs until stopped: test/interop/status-watch.test.ts'],
   [
     /^farm (ssh|cp|power|log|ctl)\b/,
     'needs nodes or a journal: test/interop/ssh.test.ts, test/interop/power.test.ts, test/cli/server/log.test.ts',
