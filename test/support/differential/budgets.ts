@@ -9,6 +9,8 @@ const maxStopsPerRound = 4000;
 const deputyMemory = { copies: 3, fixedBytes: 48 * megabyte };
 /** Gigabit Ethernet carries this much in about half a second. */
 const maxBytesBeforeHandler = 56 * megabyte;
+/** With the sanitizer's red zones and shadow, the deputy grows by this much for each byte that it receives. */
+const growthPerByte = 1.45;
 
 /** Returns 0 if the process has ended. */
 function field(pid: number | undefined, file: string, name: string): number {
@@ -48,7 +50,7 @@ export class Budgets {
   }
 
   noteHandler(): void {
-    const bytes = this.deputyBytes('RssAnon') - this.bytesAtSignal;
+    const bytes = (this.deputyBytes('RssAnon') - this.bytesAtSignal) / growthPerByte;
     if (bytes > maxBytesBeforeHandler && this.mover.status()?.phase === 'away')
       this.overruns.push(`response: a signal handler has waited for ${Math.round(bytes / megabyte)} MB`);
     this.bytesAtSignal = Number.POSITIVE_INFINITY;
