@@ -24,8 +24,11 @@ const drivers: Readonly<Record<NicModel, string>> = {
 /** A dead battery, and a clock that is years ahead. Each NIC gets both. */
 const wrongYears = [2009, new Date().getUTCFullYear() + 7];
 
+/** QEMU's ROM for the 82559 has no UEFI driver. */
+const models = { bios: nicModels, uefi: nicModels.filter((card) => card !== 'i82559er') };
+
 const pcs = (['bios', 'uefi'] as const).flatMap((firmware, row) =>
-  nicModels.map((card, column) => {
+  models[firmware].map((card, column) => {
     const id = `${row}:0${column}`;
     return {
       name: `n${row * nicModels.length + column + 1}`,
