@@ -68,7 +68,8 @@ for (const { name, firmware, card, rtc } of pcs) {
     // udev has renamed neither the boot NIC nor the one on USB.
     const nic = '/sys/class/net/$FARM_INTERFACE';
     expect(await run(`. /run/farm/boot.env; basename $(readlink ${nic}/device/driver)`)).toBe(drivers[card]);
-    expect(await run('ls -d /sys/bus/usb/drivers/*/*/net')).toContain('/cdc_ether/');
+    // QEMU's USB NIC matches two drivers, and the first to load gets it.
+    expect(await run('ls -d /sys/bus/usb/drivers/*/*/net')).toMatch(/\/cdc_(ether|subset)\//);
     const linkFiles = 'for nic in /sys/class/net/*/device; do udevadm info -q property $(dirname $nic); done';
     const properties = await run(`${linkFiles} | grep -E '^(INTERFACE|ID_NET_LINK_FILE)='`);
     expect(properties).toMatch(/^(INTERFACE=(eth|usb)\d\nID_NET_LINK_FILE=\S+\/99-farm\.link\n?){2}$/);
