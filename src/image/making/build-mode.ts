@@ -56,6 +56,8 @@ async function requireDevices(directory: string): Promise<void> {
 
 async function requireUserNamespace(): Promise<'unshare'> {
   try {
+    // If the namespace is refused, --map-auto leaves a child that holds the pipes for ever.
+    await run('unshare', ['--user', 'true']);
     await run('unshare', ['--user', '--map-auto', '--map-root-user', 'true']);
     return 'unshare';
   } catch (error) {
