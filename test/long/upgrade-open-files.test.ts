@@ -41,10 +41,14 @@ describe('an upgrade from 0.4.0', { timeout: 1_800_000 }, () => {
   afterAll(() => lab.down());
 
   it('begins with open files, and a writer on each node of which one has moved', async () => {
-    copyFileSync(join(import.meta.dirname, 'upgrade/writer.pl'), join(lab.directory, 'shared/home/writer.pl'));
     expect(await versionsInCluster()).toEqual(['0.4.0', '0.4.0']);
+    for (const node of names) await on(node, 'until mountpoint -q /home; do sleep 1; done; ls /home');
+    copyFileSync(join(import.meta.dirname, 'upgrade/writer.pl'), join(lab.directory, 'shared/home/writer.pl'));
     for (const node of names) {
-      await on(node, `nomig perl /home/writer.pl /srv/count /home/count-${node} >/run/said 2>&1 & P=$!`);
+      await on(
+        node,
+        `until [ -e /home/writer.pl ]; do sleep 1; done; nomig perl /home/writer.pl /srv/count /home/count-${node} >/run/said 2>&1 & P=$!`,
+      );
       await on(node, `until [ -s /srv/count ]; do sleep 1; done; ${openFiles(node)}`);
     }
     await on('n1', 'migrate $P 2');
