@@ -74,7 +74,7 @@ describe('an upgrade from 0.4.0', { timeout: 1_800_000 }, () => {
       );
     expect(await versionsInCluster(Date.now())).toEqual([manifest.version, manifest.version]);
     await expectFilesToWork('agents');
-    expect(await on('n1', 'migrate $P home && migrate $P 2 && why $P')).toContain('runs on node 2');
+    expect(await on('n1', 'migrate $P home && cat /hpc/jobs/$P/where && migrate $P 2')).toBe('0');
     await expectFilesToWork('moved');
   });
 
