@@ -3,7 +3,7 @@
 import type { Duplex, Readable, Writable } from 'node:stream';
 import { lineSplitter } from './line-splitter.ts';
 
-/** One reader that has stopped must not hold up the others, so its connection is closed instead. */
+/** The backlog at which a connection is closed, so that a stopped reader does not hold up the others. */
 const maxUnreadBytes = 16 << 20;
 
 export class Relay {
@@ -11,7 +11,7 @@ export class Relay {
   private readonly connections = new Map<number, Duplex>();
   private lastNumber = 0;
 
-  /** One end calls `add`. The other has `open`, which connects each new connection to its destination. */
+  /** `open` connects each new connection to its destination. The end that calls `add` passes none. */
   constructor(input: Readable, output: Writable, open?: () => Duplex) {
     this.output = output;
     const receive = (line: string): void => {

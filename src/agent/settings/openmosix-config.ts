@@ -7,7 +7,7 @@ import { maxMfsCacheSeconds } from '../mfs/mount-options.ts';
 import type { Configured } from './persistent-state.ts';
 
 const adoptModes = ['off', 'users', 'all'] as const;
-/** Which ordinary processes the balancer may adopt: none, those in user sessions, or also those started by services. */
+/** The processes that the balancer may adopt: none, those in user sessions, or also those started by services. */
 export type AdoptMode = (typeof adoptModes)[number];
 
 /** When to evict guests for a user at the machine. */

@@ -14,7 +14,7 @@ export type BuildMode = 'root' | 'chroot' | 'unshare';
 /** The options of unshare(1) for the mode `root`. */
 export const rootNamespaces = ['--mount', '--pid', '--fork', '--kill-child', '--mount-proc'] as const;
 
-/** What dpkg and apt need. Docker and Podman grant them by default. */
+/** The capabilities that dpkg and apt need. Docker and Podman grant them by default. */
 const capabilities: readonly Capability[] = [
   'CAP_CHOWN',
   'CAP_DAC_OVERRIDE',
