@@ -19,7 +19,7 @@ const expect = { poll: { timeout: 15_000 } };
 const chaiConfig = { truncateThreshold: 2000 };
 const machines = { setupFiles, expect, chaiConfig, testTimeout: 600_000, hookTimeout: 900_000 };
 /** Boot tests with several full nodes. scripts/test.mjs runs one of them at a time, beside one of the other files. */
-const clusters = ['test/machines/{batch-native,farm,mfs,nodes,sealed}.test.ts'];
+const clusters = ['test/machines/{batch-native,farm,nodes,sealed}.test.ts'];
 /** Boot tests that measure time, and need an otherwise idle host. */
 const alone = ['test/machines/spreading.test.ts'];
 

@@ -1,26 +1,4 @@
-// Smoke runs of all benchmarks, for `npm test -- bench`.
-
-/** The benchmarks that need no built image, each with its arguments. */
-const benchmarks = [
-  'dhcp/run.mjs',
-  'nfs/run.mjs',
-  'storm/run.mjs',
-  'tftp/run.mjs',
-  'nfs/dhcp.mjs',
-  'nfs/memory.mjs',
-  'home/run.mjs',
-  'mfs/run.mjs',
-  'deputy/run.mjs',
-  'deputy/run.mjs --protection --megabytes 32',
-  'cluster/agent.mjs',
-  'balance/run.mjs',
-  'tftp/storm.mjs',
-  'registry/run.mjs',
-  'tree/run.mjs',
-  'conflicts/run.mjs',
-  'page/run.mjs',
-  'cluster/run.mjs',
-];
+// Smoke runs of all benchmarks, for `npm test -- bench` and the long tests.
 
 /** A run is killed after this time. */
 const secondsMax = 300;
@@ -47,7 +25,27 @@ function smoke(/** @type {string} */ name, /** @type {number} */ seconds) {
   };
 }
 
-export const smokes = benchmarks.map((name) => smoke(name, secondsMax));
+/** The smoke runs of CI: a room of PCs with faults, and the quickest of the others. */
+export const smokes = ['storm/run.mjs', 'deputy/run.mjs', 'mfs/run.mjs', 'cluster/run.mjs'].map((name) =>
+  smoke(name, secondsMax),
+);
 
-/** The benchmarks that need the image of the boot tests, for test/long/bench-smokes.test.ts. */
-export const imageSmokes = ['migration/run.mjs', 'work/run.mjs'].map((name) => smoke(name, 2 * secondsMax));
+/** The smoke runs of test/long/bench-smokes.test.ts. */
+export const longSmokes = [
+  'dhcp/run.mjs',
+  'nfs/run.mjs',
+  'tftp/run.mjs',
+  'nfs/dhcp.mjs',
+  'nfs/memory.mjs',
+  'home/run.mjs',
+  'deputy/run.mjs --protection --megabytes 32',
+  'cluster/agent.mjs',
+  'balance/run.mjs',
+  'tftp/storm.mjs',
+  'registry/run.mjs',
+  'tree/run.mjs',
+  'conflicts/run.mjs',
+  'page/run.mjs',
+  'migration/run.mjs',
+  'work/run.mjs',
+].map((name) => smoke(name, 2 * secondsMax));

@@ -8,7 +8,16 @@
 // The exit status is 0 if all have passed, 1 if not, and 2 if the run was stopped or could not begin.
 import { importSource } from './import-source.mjs';
 import { flag, readOptions } from './options.mjs';
-import { bootTestPackages, interopPackages, npmPackages, ready, top, unitPackages } from './ready.mjs';
+import {
+  benchPackages,
+  bootTestPackages,
+  interopPackages,
+  npmPackages,
+  pagePackages,
+  ready,
+  top,
+  unitPackages,
+} from './ready.mjs';
 
 const { values, positionals } = readOptions(
   import.meta.url,
@@ -19,7 +28,7 @@ const { values, positionals } = readOptions(
 const packages = {
   unit: unitPackages,
   deb: ['lintian', 'mmdebstrap'],
-  all: [...unitPackages, ...interopPackages, ...bootTestPackages],
+  all: [...unitPackages, ...interopPackages, ...bootTestPackages, ...benchPackages, ...pagePackages],
 };
 
 /** @param {readonly import('./release/plan.ts').Check[]} checks */

@@ -32,7 +32,7 @@ const parts = {
   node24: unitPackages,
   node26: unitPackages,
   released: releasedPackages,
-  bench: [...benchPackages, ...pagePackages],
+  bench: benchPackages,
   interop: [...interopPackages, ...pagePackages],
   boot: bootTestPackages,
 };

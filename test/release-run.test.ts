@@ -54,7 +54,7 @@ test('long tests, long forms, fuzzers and seeded tests are found, and can be sel
   expect(names()).toEqual(
     expect.arrayContaining([
       'test/long/upgrade.test.ts',
-      'test/machines/mfs.test.ts', // its long form is in a file that it imports
+      'test/machines/nodes.test.ts', // its long form is in a file that it imports
       'test/reference/features.test.ts',
       'test/protocols/nfs/concurrent.test.ts:deep',
       'test/interop/differential.test.ts:deep',

@@ -1,10 +1,10 @@
-// The smoke runs of the benchmarks that need a built image.
+// The smoke runs of the benchmarks that take too long for CI.
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { makeFarm, top } from '../support/farm-under-test.ts';
 
-const { imageSmokes } = await import(join(top, 'bench/smokes.mjs'));
+const { longSmokes } = await import(join(top, 'bench/smokes.mjs'));
 
 it.each(['boot', 'node'])('bench:%s still runs', (name) => {
   makeFarm('shared-image');
@@ -12,7 +12,7 @@ it.each(['boot', 'node'])('bench:%s still runs', (name) => {
   expect(status, String(stderr)).toBe(0);
 });
 
-it.each<{ name: string; words: [string, ...string[]] }>(imageSmokes)(
+it.each<{ name: string; words: [string, ...string[]] }>(longSmokes)(
   '$name still runs',
   ({ words: [file, ...args] }) => {
     makeFarm('shared-image');

@@ -264,7 +264,7 @@ describe('the initramfs', () => {
     expect(urls[1]).toMatch(/^\/stage\?stage=failed&mac=52:54:00:00:00:07&detail=.*Connection\+refused$/);
   });
 
-  test('uses the boot NIC regardless of probe order', async () => {
+  itInLongForm('uses the boot NIC regardless of probe order', async () => {
     const nics = ['e1000,mac=52:54:00:00:00:01', 'e1000,mac=52:54:00:00:00:02'];
     machine = new Machine('BOOTIF=01-52-54-00-00-00-02 farm.root=10.0.2.2:/none quiet', nics);
     await machine.until(/asking for an address on eth\d \(52:54:00:00:00:02\)/);
@@ -298,7 +298,7 @@ describe('the initramfs', () => {
     await machine.until(/the kernel says: .*use 8139cp/);
   });
 
-  test('opens a shell on the requesting console, and continues when it exits', async () => {
+  itInLongForm('opens a shell on the requesting console, and continues when it exits', async () => {
     machine = new Machine('farm.shell quiet', ['virtio-net-pci']);
     await machine.until(/farm\.shell: press Enter/);
     machine.type('');

@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ip, makeSpaces, removeNamespaces } from '../interop/namespaces.ts';
 import { command, farm, makeFarm } from '../support/farm-under-test.ts';
 import { Guest } from '../support/guest.ts';
-import { itInLongForm } from '../support/long-form.ts';
+import { isLong, itInLongForm } from '../support/long-form.ts';
 
 const space = `nfsboot${process.pid % 10_000}`;
 const mac = '52:54:00:dd:00:01';
@@ -194,7 +194,7 @@ describe.each([3, 2])('the Linux NFSv%i client', (version) => {
     );
   });
 
-  it.each([1, 2])(
+  it.each(isLong ? [1, 2] : [1])(
     'gets no error for a directory change that a killed server applied but did not acknowledge (%i)',
     async () => {
       const changed = guest.run(`cd ${root}/root/${version}; perl -e '${namesChange}'; cd /`, 120);

@@ -221,8 +221,8 @@ describe('a machine boots', () => {
     );
   }
 
-  it('via UEFI and PXELINUX', () => bootsAsDescribed(['uefi', 'pxelinux']));
-  it('via shim', () => bootsAsDescribed(['shim']));
+  it('via shim and PXELINUX', () => bootsAsDescribed(['shim', 'pxelinux']));
+  itInLongForm('via UEFI', () => bootsAsDescribed(['uefi']));
   itInLongForm('via UEFI HTTP and GRUB', () => bootsAsDescribed(['uefi-http', 'grub']));
   itInLongForm('via a replaced NIC', () => bootsAsDescribed(['virtio']));
 

@@ -8,6 +8,9 @@ import { TreeError } from '../../../src/tree/tree.ts';
 import { type Item, imageOf, isBelow, itemsOf, type Layout, parentOf, TestNode } from './node.ts';
 import { PlainModel } from './plain-model.ts';
 
+/** Each run writes real trees, which takes a fifth of a second. */
+const numRuns = Number(process.env['FARM_RUNS'] ?? 30);
+
 const directories = ['/a', '/a/d', '/b'];
 const files = ['/x', '/a/x', '/a/y', '/a/d/x', '/b/x'];
 const directory = fc.constantFrom(...directories);
@@ -139,6 +142,7 @@ it('a tree agrees with a plain model through writes, updates, rollbacks and reve
         await node.close();
       }
     }),
+    { numRuns },
   );
 });
 
@@ -244,5 +248,6 @@ it("reverting and forgetting give the image's files, change no others, and lose 
         await node.close();
       }
     }),
+    { numRuns },
   );
 });

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe } from 'vitest';
 import { ciNodeOptions } from '../support/saved-nodes.ts';
 import { startThreeNodes, type ThreeNodes } from '../support/three-nodes.ts';
-import { mfsScripts, mfsWorks, ownTreeWorks } from './nodes/mfs.ts';
+import { mfsScripts, mfsWorks, ownTreeWorks } from './mfs/scenarios.ts';
 
 let three: ThreeNodes;
 

@@ -1,6 +1,5 @@
 // Tests /mfs between two real nodes over the link, including one node's root used as the root of programs on the other.
 import { beforeAll, describe, expect, it } from 'vitest';
-import { describeInLongForm, itInLongForm } from '../../support/long-form.ts';
 import type { ThreeNodes } from '../../support/three-nodes.ts';
 
 /** Has the priority and threads of the node's own agent, but other paths and ports. Commands arrive through a FIFO. */
@@ -41,7 +40,7 @@ export function ownTreeWorks(nodes: () => ThreeNodes): void {
     expect(await n1('find /mfs/1/proc /mfs/1/sys /mfs/1/dev /mfs/1/hpc /mfs/1/mfs | wc -l')).toBe('5');
   });
 
-  itInLongForm('shows a self-contained job the same files under both numbers after it migrates', async () => {
+  it('shows a self-contained job the same files under both numbers after it migrates', async () => {
     await n1('echo 1 > /tmp/which');
     await n2('echo 2 > /tmp/which');
     const wait = 'until [ -e /tmp/moved ]; do sleep 1; done';
@@ -103,7 +102,7 @@ export function mfsWorks(nodes: () => ThreeNodes): void {
       expect(await n2('ls -1 /tmp/d; cat /tmp/d/j; rm -r /tmp/d')).toBe('h\ni\nj\nthird, longer than that');
     });
 
-    itInLongForm('transfers large files both ways, and mv between nodes falls back to copying', async () => {
+    it('transfers large files both ways, and mv between nodes falls back to copying', async () => {
       const sum = await n1(
         'dd if=/dev/urandom of=/tmp/large bs=64k count=64 2> /dev/null; cp /tmp/large /test-mfs/2/tmp/large; sha256sum < /tmp/large',
       );
@@ -113,7 +112,7 @@ export function mfsWorks(nodes: () => ThreeNodes): void {
       expect(await n1('sha256sum < /tmp/back')).toBe(sum);
     });
 
-    itInLongForm('lets both nodes write to different parts of one file', async () => {
+    it('lets both nodes write to different parts of one file', async () => {
       const writer = (which: number, path: string) =>
         `i=0; while [ $i -lt 20 ]; do printf "%07d\\n" $((i + 100 * ${which})) | dd of=${path} bs=8 seek=$((i * 2 + ${which})) conv=notrunc 2> /dev/null; i=$((i + 1)); done`;
       await n2(': > /tmp/both');
@@ -158,7 +157,7 @@ export function mfsWorks(nodes: () => ThreeNodes): void {
     });
   });
 
-  describeInLongForm("another node's tree as a root", () => {
+  describe("another node's tree as a root", () => {
     it('can run programs, which see their home node', async () => {
       await n1(order('root 2'));
       expect(await n1('cat /run/test-mfs/out')).toMatch(/"at":"\/run\/test-mfs\/roots\/2"/);
@@ -190,7 +189,7 @@ export function mfsWorks(nodes: () => ThreeNodes): void {
   });
 
   describe('a node whose agent is killed', () => {
-    itInLongForm('gives EIO in bounded time, and recovers with the next agent', async () => {
+    it('gives EIO in bounded time, and recovers with the next agent', async () => {
       await n2('echo kept > /tmp/kept');
       await n1('exec 8< /test-mfs/2/tmp/kept');
       await n2('kill -9 $(cat /run/test-mfs/pid)');
