@@ -47,6 +47,12 @@ async function imported(source: string, wanted?: string) {
   });
 }
 
+function importByCommand() {
+  writeFileSync(join(top, 'farm.yaml'), 'name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\n');
+  const words = ['-C', top, 'image', 'import', 'own', join(top, 'root'), '--busybox', '/bin/busybox'];
+  return spawnSync(process.execPath, [command, ...words], { encoding: 'utf8' });
+}
+
 describe('a root directory', () => {
   it('becomes an image, with the newest kernel that has modules', async () => {
     const { version, directory, manifest } = await imported(join(top, 'root'));
@@ -121,20 +127,20 @@ describe('a root directory', () => {
   });
 
   it('tells the way back when it replaces a version and has no init', async () => {
-    writeFileSync(
-      join(top, 'farm.yaml'),
-      'name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\n',
-    );
-    const words = ['-C', top, 'image', 'import', 'own', join(top, 'root'), '--busybox', '/bin/busybox'];
-    const run = () => spawnSync(process.execPath, [command, ...words], { encoding: 'utf8' });
     mkdirSync(join(top, 'root/sbin'));
     writeFileSync(join(top, 'root/sbin/init'), '');
-    expect(run()).toMatchObject({ status: 0, stderr: expect.not.stringContaining('rollback') });
+    expect(importByCommand()).toMatchObject({ status: 0, stderr: expect.not.stringContaining('rollback') });
     rmSync(join(top, 'root/sbin/init'));
-    expect(run()).toMatchObject({
+    expect(importByCommand()).toMatchObject({
       status: 0,
       stderr: expect.stringMatching(/no \/sbin\/init.*\n.*image rollback own\n/),
     });
+  });
+
+  it('names a module whose firmware it lacks', () => {
+    expect(importByCommand().stdout).not.toContain('no firmware');
+    writeFileSync(join(top, 'root/usr/lib/modules/6.1.0-10/kernel/fs/nfs.ko'), '\x7fELF\x01firmware=card.bin\0');
+    expect(importByCommand().stdout).toContain('note: no firmware for the drivers nfs;');
   });
 });
 

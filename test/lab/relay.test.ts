@@ -44,3 +44,17 @@ test('a connection ends with the stream that carries it', async () => {
   back.destroy();
   await once(socket, 'close');
 });
+
+test('a connection that nobody reads is closed, and the others go on', async () => {
+  let flooded: Promise<unknown> | undefined;
+  const { open } = relayed((socket) => {
+    if (flooded !== undefined) return void socket.end('hello');
+    flooded = once(socket.resume(), 'end');
+    socket.write(Buffer.alloc(24 << 20));
+  });
+  const stopped = open().pause();
+  await expect.poll(() => flooded !== undefined).toBe(true);
+  await flooded;
+  expect(String(await buffer(open()))).toBe('hello');
+  expect((await buffer(stopped)).length).toBeLessThan(16 << 20);
+});

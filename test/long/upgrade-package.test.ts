@@ -41,6 +41,12 @@ test('the upgrade is refused while a server runs that is no service', { timeout:
   expect(output).toMatch(/\nfailed\n0\.4\.0\nStatus: install ok installed$/);
 });
 
+test("so it is under a lab's supervisor, whose server may run in a virtual machine", async () => {
+  const output = await run(`node -e 'setTimeout(() => {}, 300_000)' /usr/share/farm/dist/lab/supervisor.js &
+    ${upgrade} || echo failed; kill $!; farm --version`);
+  expect(output).toMatch(/pid \d+: node .*supervisor\.js.*\nfailed\n0\.4\.0$/s);
+});
+
 test('a service goes on with its old files, and still follows farm.yaml', { timeout: 300_000 }, async () => {
   await run('farm unit --install');
   const before = await run(`echo ${mainPid}`);
