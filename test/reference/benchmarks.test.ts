@@ -14,6 +14,6 @@ it('every benchmark with --smoke is in bench/smokes.mjs, and nothing else', asyn
   const listed = [...smokes, ...longSmokes].map(({ name }) => name.replace(/^bench\/(\S+).*$/, '$1'));
   const found = readdirSync(join(top, 'bench'), { recursive: true, encoding: 'utf8' })
     .filter((path) => path.endsWith('.mjs') && !others.includes(path))
-    .filter((path) => readFileSync(join(top, 'bench', path), 'utf8').includes('--smoke'));
+    .filter((path) => /--smoke|smoke: flag/.test(readFileSync(join(top, 'bench', path), 'utf8')));
   expect([...new Set(listed)].sort()).toEqual(found.sort());
 });
