@@ -159,9 +159,24 @@ function overrides(root) {
     'statically-linked-binary',
   ];
   const lines = ['farm-deputy', 'farm-pack'].flatMap((program) => tags.map((tag) => `farm: ${tag} *${program}*\n`));
-  const nodeTags = hasNode ? ['embedded-library', 'unstripped-binary-or-object'] : [];
-  lines.push(...nodeTags.map((tag) => `farm: ${tag} *${nodeDirectory.slice(1)}/*\n`));
+  if (hasNode) lines.push(...nodeOverrides().map((override) => `farm: ${override}\n`));
   write(join(root, 'usr/share/lintian/overrides/farm'), lines.join(''));
+}
+
+/** conda-forge's binaries and licence texts are passed on unchanged. Some of its libraries call nothing in libc. */
+function nodeOverrides() {
+  const binaryTags = [
+    'embedded-library',
+    'unstripped-binary-or-object',
+    'library-not-linked-against-libc',
+    'shared-library-lacks-prerequisites',
+  ];
+  return [
+    ...binaryTags.map((tag) => `${tag} *${nodeDirectory.slice(1)}/*`),
+    'copyright-file-contains-full-apache-2-license',
+    'old-fsf-address-in-copyright-file',
+    `wrong-path-for-interpreter ${nodeChooser} *`,
+  ];
 }
 
 /** Writes the unit for `farmDirectory`. `farm unit` generates units for other farms. */
