@@ -12,7 +12,6 @@ import {
   mkdtempSync,
   readdirSync,
   readFileSync,
-  renameSync,
   rmSync,
   symlinkSync,
   utimesSync,
@@ -24,6 +23,7 @@ import { gzipSync } from 'node:zlib';
 import { importSource } from './import-source.mjs';
 import { indented } from './licences.mjs';
 import { flag, readOptions } from './options.mjs';
+import { moveManual } from './package-manual.mjs';
 import { addNode, nodeDirectory, requireMicromamba } from './package-node.mjs';
 import { ready, top } from './ready.mjs';
 
@@ -111,9 +111,7 @@ function program(share) {
 }
 
 function documentation(share, doc) {
-  mkdirSync(dirname(doc), { recursive: true });
-  renameSync(join(share, 'docs'), doc);
-  for (const page of ['README.md', 'CHANGELOG.md']) renameSync(join(share, page), join(doc, page));
+  moveManual(share, doc);
   const [own, bundled] = [join(share, 'LICENSE'), join(share, 'dist/licences.txt')];
   const copyright = `farm, ${license}:\n\n${indented(readFileSync(own, 'utf8'))}\n\n${readFileSync(bundled, 'utf8')}`;
   writeFileSync(join(doc, 'copyright'), copyright);

@@ -1,9 +1,9 @@
 // Tests that the Debian package is reproducible, follows Debian's layout, and runs. For a clean Debian 13, use npm run
 // test:deb.
 import { execFile, execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -40,6 +40,19 @@ describe('the Debian package', () => {
     expect(deb).toBe(join(work, 'one', `farm_${version}_all.deb`));
     expect(again).not.toBe(deb);
     expect(readFileSync(again).equals(readFileSync(deb))).toBe(true);
+  });
+
+  it('has a manual whose links and pictures lead to its own files', () => {
+    const doc = join(root, 'usr/share/doc/farm');
+    const pages = readdirSync(doc, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.md'));
+    const targets = pages.flatMap((page) =>
+      [...readFileSync(join(doc, page), 'utf8').matchAll(/(?:\]\(|\bsrc(?:set)?=")([^\s()":#]+)[#)"]/g)].map(
+        ([, link = '']) => join(doc, dirname(page), link),
+      ),
+    );
+    expect(targets).toEqual(expect.arrayContaining(['README.md', 'page-dark.png'].map((name) => join(doc, name))));
+    expect(targets.length).toBeGreaterThan(800);
+    expect(targets.filter((path) => !existsSync(path))).toEqual([]);
   });
 
   it('declares its dependencies', () => {
