@@ -42,6 +42,7 @@ import { storedImages } from '../../farm/images/stored-images.ts';
 import { trialOverlay } from '../../farm/published/farm-overlay.ts';
 import { imagesOf } from '../../farm/published/file-owners.ts';
 import { recordedVersions } from '../../farm/roots/private-directories.ts';
+import { isServiceEnabled } from '../../farm/systemd/unit-install.ts';
 import { historyFindings } from '../../farm/users/history-findings.ts';
 import { homeFindings } from '../../farm/users/home-findings.ts';
 import { passwordFindings } from '../../farm/users/password-findings.ts';
@@ -91,7 +92,11 @@ export function doctorCommand(features: readonly Feature[]): Command {
         programFinding(),
         ...(hasDeputyProgram() ? [] : [missingDeputyFinding]),
         ...(packProgram() === undefined ? [missingPackFinding] : imagesLacking(farm, 'usesPeers').map(oldImageFinding)),
-        ...diagnose(farm, { ...facts, damagedImages: [...withheldImages(farm), ...damaged] }),
+        ...diagnose(farm, {
+          ...facts,
+          isServiceEnabled: isServiceEnabled(directory),
+          damagedImages: [...withheldImages(farm), ...damaged],
+        }),
         ...ineffectiveOverlayFindings(farm, trial),
         ...ineffectiveImageFindings(farm, trial),
         ...deviceFindings(farm, trial),

@@ -8,6 +8,7 @@ import { cidrText, type Farm, type Network } from '../config/farm.ts';
 import { configWarnings } from '../config/warnings.ts';
 import type { OverlayProblem } from '../published/farm-overlay.ts';
 import { optionFindings } from './doctor-options.ts';
+import { overlapFindings } from './doctor-overlap.ts';
 import type { Finding } from './finding.ts';
 import { firewallFindings } from './firewall/findings.ts';
 import type { FilterTable } from './firewall/tables.ts';
@@ -45,6 +46,8 @@ export type ServerAccountsFact =
 export interface ServerFacts {
   readonly isRoot: boolean;
   readonly serving: boolean;
+  /** True if systemd starts this farm's server at every boot. */
+  readonly isServiceEnabled?: boolean;
   readonly nics: ReadonlyMap<string, ServerNic>;
   /** The ports probed; empty while the server is running. */
   readonly ports: readonly TriedPort[];
@@ -77,7 +80,12 @@ const minFreeBytes = 512 * 1024 ** 2;
 export function diagnose(farm: Farm, facts: ServerFacts): readonly Finding[] {
   return [
     ...checkPrivileges(facts),
-    ...farm.networks.flatMap((network) => [...checkNic(network, facts), ...checkOtherDhcp(network, facts)]),
+    ...farm.networks.flatMap((network) => [
+      ...checkNic(network, facts),
+      ...overlapFindings(network, facts.nics),
+      ...checkOtherDhcp(network, facts),
+    ]),
+    ...checkService(facts),
     ...ports(facts),
     ...(facts.firewall === undefined ? [] : firewallFindings(farm, facts.firewall)),
     ...images(farm, facts),
@@ -102,6 +110,18 @@ function checkPrivileges({ isRoot, serving }: ServerFacts): readonly Finding[] {
       state: 'warn',
       message: 'only root can check the ports below 1024 and look for other DHCP servers',
       hint: 'sudo farm doctor',
+    },
+  ];
+}
+
+function checkService({ serving, isServiceEnabled = false }: ServerFacts): readonly Finding[] {
+  if (serving || !isServiceEnabled) return [];
+  return [
+    {
+      check: 'server',
+      state: 'warn',
+      message: 'farm.service is enabled, but the server is not running, so no PC can boot',
+      hint: 'journalctl -u farm shows why it has stopped; to start it, run: systemctl start farm',
     },
   ];
 }
@@ -210,7 +230,8 @@ export function wantedPorts({ httpPort, tls, networks }: Farm): readonly WantedP
 
 function ports({ ports: tried, serving }: ServerFacts): readonly Finding[] {
   if (serving) return [{ check: 'ports', state: 'ok', message: 'farm serve is listening on its ports' }];
-  if (tried.every(({ found }) => found === 'free')) return [{ check: 'ports', state: 'ok', message: 'free' }];
+  if (tried.every(({ found }) => found === 'free'))
+    return [{ check: 'ports', state: 'ok', message: 'free; the server is not running' }];
   const taken = tried.filter(({ found }) => found === 'taken');
   return taken.map(({ protocol, port, service }) => ({
     check: 'ports',

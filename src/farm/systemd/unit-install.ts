@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { errorMessage, FarmError, hasCode, systemCode, unlessGone } from '../../base/errors.ts';
+import { errorMessage, FarmError, hasCode, systemCode, unlessError, unlessGone } from '../../base/errors.ts';
 import { makeDirectory } from '../../base/files/make-directory.ts';
 import { replaceFile } from '../../base/files/replace-file.ts';
 import { isServed } from '../edit/control-client.ts';
@@ -81,6 +81,12 @@ export async function installUnits(
 export function isUnitOf(farm: string, path: string): boolean {
   const text = unlessGone(() => readFileSync(path, 'utf8')) ?? '';
   return text.startsWith(madeBy) && text.includes(`\nAssertPathExists=${escapeSpecifiers(farm)}/farm.yaml\n`);
+}
+
+/** Returns true if systemd starts this farm's server at every boot. */
+export function isServiceEnabled(farm: string): boolean {
+  const link = join(unitsDirectory, 'multi-user.target.wants', service);
+  return unlessError(['EACCES'], () => isUnitOf(farm, link)) === true;
 }
 
 function requireSystemd(): void {

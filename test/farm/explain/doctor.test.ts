@@ -47,6 +47,9 @@ const well: ServerFacts = {
   maxNeighbours: 1024,
 };
 
+const besideEth1 = (address: string, prefix: number): ServerFacts['nics'] =>
+  new Map([...well.nics, ['eth0', { ...eth1, addresses: [{ address: ipv4(address), prefix }] }]]);
+
 const troubles = (findings: readonly Finding[]): readonly string[] =>
   findings
     .filter(({ state }) => state !== 'ok')
@@ -68,7 +71,22 @@ describe('farm doctor', () => {
     ]);
   });
 
+  it.each<[string, Partial<ServerFacts>]>([
+    ['a running service', { isServiceEnabled: true, serving: true }],
+    ['an uplink in the next network', { nics: besideEth1('10.11.1.100', 24) }],
+    ['a single address of the network on another interface', { nics: besideEth1('10.11.0.2', 32) }],
+    ["the server's address on another interface", { nics: besideEth1('10.11.0.1', 24) }],
+  ])('accepts %s', (_, facts) => {
+    expect(troubles(diagnose(farm, { ...well, ...facts }))).toEqual([]);
+  });
+
   it.each<[string, Partial<ServerFacts>, RegExp]>([
+    ['a stopped service', { isServiceEnabled: true }, /^warn server: .*not running.* -> .*systemctl start farm$/],
+    [
+      'an uplink in the same network',
+      { nics: besideEth1('10.11.0.100', 24) },
+      /^warn network main: eth0 has 10.11.0.100\/24, in the same network as eth1/,
+    ],
     [
       'a NIC that is not there',
       { nics: new Map([['eth0', eth1]]) },
