@@ -5,11 +5,15 @@ import { createInterface } from 'node:readline';
 export function promptLine(question: string, output: NodeJS.WriteStream): Promise<string> {
   const lines = createInterface({ input: process.stdin, output });
   return new Promise((resolve) => {
-    lines.once('close', () => resolve(''));
+    const atEnd = (): void => {
+      output.write('\n');
+      resolve('');
+    };
+    lines.once('close', atEnd);
     lines.once('SIGINT', () => process.kill(process.pid, 'SIGINT')); // readline intercepts Ctrl-C
     lines.question(`${question} `, (answer) => {
       resolve(answer.trim());
-      lines.close();
+      lines.off('close', atEnd).close();
     });
   });
 }

@@ -94,6 +94,31 @@ it('avoids the network of another interface', async () => {
   expect(after).toContain('eth1 172.22.11.1/24');
 });
 
+const again = '; "$FARM" init /srv/room';
+
+it('goes on with the setup of a farm without nodes, when it is repeated', async () => {
+  const { screen, after } = await init('', `</dev/null ${again}`, 'y\r', '\r', '\r', 'y\r', '\r', '\r');
+  expect(screen).toContain('/srv/room is a farm already. Go on with its setup');
+  expect(after).toBe('status 0; farms: room; files: farm-eth1; addresses: eth0 192.168.1.2/24 eth1 10.11.0.1/24');
+});
+
+it.each([
+  ['the answer is no', '', ['\r']],
+  ['the answer is Ctrl-D', '', ['\x04']],
+  ['it has a node', '; "$FARM" -C /srv/room add-node 52:54:00:00:00:01', []],
+])('refuses an existing farm if %s', async (_, more, answers) => {
+  const { screen, after } = await init('', `</dev/null ${more}${again}`, ...answers);
+  expect(screen).toMatch(/^farm: \/srv\/room is a farm already$/m);
+  expect(after).toBe(`status 2; farms: room; ${untouched}`);
+});
+
+it.each([
+  ['--interface eht1', 'warning: this machine has no interface eht1; it has eth0, eth1\n'],
+  ['--address 192.168.1.5/24', 'warning: eth0 has 192.168.1.2/24, in the same network as eth1'],
+])('warns of %s', async (options, warning) => {
+  expect((await init('', `${options} </dev/null`)).screen).toContain(warning);
+});
+
 const lacking = 'mount --bind /dev/null /usr/bin/ssh; mount --bind /dev/null /usr/sbin/nft';
 
 it('installs the missing packages, also for the internet, and only then offers the image', async () => {

@@ -1,10 +1,15 @@
 // farm init: creates a farm directory and offers to configure this machine as its server.
 
+import { existsSync, readFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { Command } from 'commander';
 import { FarmError } from '../../base/errors.ts';
+import { refuseUnmounted } from '../../base/files/mounts.ts';
 import { installCommand, makeImageCommand } from '../../base/installed/packages.ts';
 import { didYouMean } from '../../base/validation-errors.ts';
 import { shimRisk } from '../../boot/loader-choice.ts';
+import { loadFarm } from '../../farm/config/config.ts';
+import { configFile, imagesDirectory, stateDirectory } from '../../farm/config/directory.ts';
 import type { Farm } from '../../farm/config/farm.ts';
 import type { InitSwitch } from '../../farm/config/feature-settings.ts';
 import { editConfig } from '../../farm/edit/edit-config.ts';
@@ -16,12 +21,14 @@ import {
   initSwitches,
   switchedOn,
 } from '../../farm/edit/init-farm.ts';
+import { overlapFindings } from '../../farm/explain/doctor-overlap.ts';
 import { programFinding } from '../../farm/explain/doctor-programs.ts';
 import { describeNic, localNics } from '../../farm/host/local-nics.ts';
 import { recipeIn } from '../../farm/images/own-recipes.ts';
 import type { Feature } from '../../feature.ts';
 import { recipeNames } from '../../image/recipe.ts';
 import { cidrArgument } from '../options.ts';
+import { printWarnings } from '../print-warnings.ts';
 import { promptLine, promptYesNo } from '../prompt.ts';
 import { offerImage, offerPackages, setUpServer } from './init-setup.ts';
 
@@ -54,29 +61,57 @@ export function initCommand(features: readonly Feature[]): Command {
     });
 }
 
+/** How the questions are answered: by root at a terminal, by `--yes`, or not at all. */
+type Answers = 'terminal' | 'yes' | 'none';
+
 async function init(
   directory: string,
   { yes = false, ...options }: InitOptions & { readonly yes?: boolean },
   features: readonly Feature[],
 ): Promise<void> {
+  const isRoot = process.geteuid?.() === 0;
+  const atTerminal = isRoot && process.stdin.isTTY && process.stdout.isTTY ? 'terminal' : 'none';
+  const answers = yes ? 'yes' : atTerminal;
+  const resumed = answers === 'terminal' ? await offerToResume(directory) : undefined;
+  const farm = resumed ?? (await create(directory, options, answers));
+  const nics = new Map(localNics(undefined).map((nic) => [nic.name, nic]));
+  printWarnings(farm.networks.flatMap((network) => overlapFindings(network, nics)));
+  await setUp(farm, answers, features);
+}
+
+/** Returns the farm in `directory`, if it has no nodes yet and root wants to finish what an earlier run began. */
+async function offerToResume(directory: string): Promise<Farm | undefined> {
+  if (!existsSync(join(directory, configFile))) return undefined;
+  refuseUnmounted(stateDirectory(resolve(directory)));
+  const farm = loadFarm(resolve(directory));
+  if (farm.nodes.length > 0) return undefined;
+  const question = `${farm.directory} is a farm already. Go on with its setup, with the settings of its ${configFile}?`;
+  return (await promptYesNo(question, process.stdout)) ? farm : undefined;
+}
+
+async function create(directory: string, options: InitOptions, answers: Answers): Promise<Farm> {
   assertNoFarm(directory);
   const { image = defaultImage } = options;
   if (!recipeNames().includes(image) && recipeIn(directory, image) === image) {
     const hint = `there are: ${recipeNames().join(', ')}; create a custom one later with farm image recipe`;
     throw new FarmError('recipe.missing', `there is no recipe ${image}${didYouMean(image, recipeNames())}`, hint);
   }
-  const isRoot = process.geteuid?.() === 0;
-  if (yes && !isRoot)
+  if (answers === 'yes' && process.geteuid?.() !== 0)
     throw new FarmError('usage', '--yes changes system settings and requires root', 'run it with sudo');
-  const interactive = !yes && isRoot && process.stdin.isTTY && process.stdout.isTTY;
-  const nic = options.interface ?? (yes || interactive ? await chooseInterface(interactive) : undefined);
+  const nic = options.interface ?? (answers === 'none' ? undefined : await chooseInterface(answers === 'terminal'));
   const local = localNics(nic);
   const isAbsent = nic !== undefined && !local.some(({ name }) => name === nic);
   const absence = `this machine has no interface ${nic}; it has ${local.map(({ name }) => name).join(', ') || 'none'}`;
-  if (isAbsent && yes) throw new FarmError('usage', absence, 'correct --interface; nothing was created');
-  const { farm: created, proposals } = initFarm(directory, { ...options, interface: nic }, local);
-  for (const proposal of [...proposals, ...(isAbsent ? [absence] : [])]) console.log(`  ${proposal}`);
-  console.log(`farm ${created.name} created in ${created.directory}`);
+  if (isAbsent && answers === 'yes') throw new FarmError('usage', absence, 'correct --interface; nothing was created');
+  const { farm, proposals } = initFarm(directory, { ...options, interface: nic }, local);
+  for (const proposal of proposals) console.log(`  ${proposal}`);
+  if (isAbsent) console.log(`warning: ${absence}\n  if the name is wrong, correct \`interface\` in ${configFile}`);
+  console.log(`farm ${farm.name} created in ${farm.directory}`);
+  return farm;
+}
+
+async function setUp(created: Farm, answers: Answers, features: readonly Feature[]): Promise<void> {
+  const interactive = answers === 'terminal';
   const farm = interactive ? await offerChoices(created) : created;
   for (const notice of initSwitches().flatMap((each) => each.notice?.(farm) ?? [])) console.log(notice);
   // --yes stands for the questions about interface and service alone.
@@ -85,9 +120,11 @@ async function init(
     (await Promise.all(initSwitches().map((each) => each[kind]?.(farm) ?? []))).flat();
   if (interactive)
     await offerPackages([...(await lacking('missingPackages')), ...(await lacking('wantedPackages'))], ask);
-  const confirm = async (question: string) => yes || (await ask(question));
+  const confirm = async (question: string) => answers === 'yes' || (await ask(question));
   const remaining = await setUpServer(farm, confirm, await lacking('missingPackages'), features);
-  const isBuilt = await offerImage(farm, image, ask);
+  const image = farm.profiles[0]?.image ?? defaultImage;
+  const isBuilt =
+    existsSync(join(imagesDirectory(farm.directory), image, 'current')) || (await offerImage(farm, image, ask));
   const installs = (await lacking('wantedPackages')).map((name) => installCommand(name));
   printNextSteps(isBuilt ? undefined : image, [...(installs.length === 0 ? [] : [installs.join('; ')]), ...remaining]);
 }
@@ -100,11 +137,13 @@ async function offerChoices(created: Farm): Promise<Farm> {
 }
 
 async function offer({ key, question }: InitSwitch, farm: Farm): Promise<Farm> {
-  const asked = await question(farm);
+  // The line may have been removed from the farm.yaml of an earlier run.
+  const text = readFileSync(join(farm.directory, configFile), 'utf8');
+  const asked = switchedOn(text, key) === text ? undefined : await question(farm);
   if (asked === undefined) return farm;
   if (asked.intro !== undefined) console.log(asked.intro);
   if (!(await promptYesNo(asked.text, process.stdout))) return farm;
-  return (await editConfig(farm.directory, (text) => switchedOn(text, key))).farm;
+  return (await editConfig(farm.directory, (current) => switchedOn(current, key))).farm;
 }
 
 /** Prompts if there are several candidates. Guessing is unsafe, because the server will run DHCP there. */
