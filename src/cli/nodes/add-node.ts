@@ -90,6 +90,7 @@ async function discover(
     );
   }
   const since = Date.now();
+  await unknownMachines(directory);
   process.stderr.write(
     `waiting for ${count} machines: switch them on one after the other, in the order of their names\n`,
   );
@@ -97,14 +98,7 @@ async function discover(
     'if a machine boots from the network and does not appear here, press Ctrl-C and run: farm doctor\n',
   );
   for (let left = count; left > 0; ) {
-    const { serving, unknown } = await fetchStatus(directory);
-    if (!serving)
-      throw new FarmError(
-        'serve.absent',
-        'farm serve is not running, so new machines cannot be discovered',
-        'start it in another terminal, or: systemctl start farm',
-      );
-    const found = unknown
+    const found = (await unknownMachines(directory))
       .filter(({ lastSeen, detail }) => lastSeen >= since && detail !== operatingSystem)
       .slice(-left);
     // `unknown` is newest first; reverse it to get power-on order.
@@ -113,6 +107,16 @@ async function discover(
     left -= found.length;
     if (left > 0) await setTimeout(pollIntervalMs);
   }
+}
+
+async function unknownMachines(directory: string) {
+  const { serving, unknown } = await fetchStatus(directory);
+  if (serving) return unknown;
+  throw new FarmError(
+    'serve.absent',
+    'farm serve is not running, so new machines cannot be discovered',
+    'start it in another terminal, or: systemctl start farm',
+  );
 }
 
 function hasSingleNodeOptions({ name, ip, id, uuid, clientId }: AddNodeOptions): boolean {
