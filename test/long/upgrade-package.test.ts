@@ -68,3 +68,13 @@ test("0.4.0's unit then starts the new version, and apt keeps the Node.js that i
   await expectReloadToWork(3);
   expect(await run('cat /proc/[0-9]*/mountinfo 2>/dev/null | grep -c farm-before-upgrade || true')).toBe('0');
 });
+
+test('removal names the unit, and doctor the stopped service once the package is back', {
+  timeout: 300_000,
+}, async () => {
+  expect(await run('farm doctor || [ $? = 1 ]')).not.toContain('farm.service is enabled');
+  expect(await run('dpkg --purge farm 2>&1')).toContain('systemctl disable --now farm.service; rm farm.service');
+  expect(await run(`${upgrade}; farm doctor || [ $? = 1 ]`)).toContain(
+    'farm.service is enabled, but the server is not',
+  );
+});
