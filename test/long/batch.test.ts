@@ -93,8 +93,9 @@ describe('a resumable job', () => {
   });
 });
 
-describe('forty jobs, while users log in at the nodes in turn', () => {
-  const [jobs, steps] = [40, 15];
+describe('fifteen jobs, while users log in at the nodes in turn', () => {
+  /** A job must outlast the report of a login, or it ends before Slurm can requeue it. */
+  const [jobs, steps] = [15, 40];
   /** Each step takes 0.1 CPU seconds and writes a line. */
   const work = /* perl */ `$| = 1; for my $step (1 .. $ARGV[0]) { my $end = (times)[0] + 0.1; do { my $sum = 0; $sum += $_ for 1 .. 20_000 } while (times)[0] < $end; print "$step\\n" }`;
 
