@@ -37,9 +37,12 @@ const exclusions = {
 
 const cppcheckOptions = [
   ...['--quiet', '--error-exitcode=1', '--enable=warning,portability,performance', '--inline-suppr'],
-  ...['--std=c11', '--platform=unix64', '-D_GNU_SOURCE'],
+  ...['--std=c11', '--platform=unix64', '-D_GNU_SOURCE', '--suppress=normalCheckLevelMaxBranches'],
   ...['_Noreturn', 'noreturn'].map((word) => `-D${word}=__attribute__((__noreturn__))`),
 ];
+
+/** Each version of clang-format formats a little differently. The source suits those of Debian 12 and 13. */
+const formatterVersions = ['14', '19'];
 
 const programs = folders.flatMap(filesBelow).flatMap(programsIn);
 const work = mkdtempSync(join(tmpdir(), 'farm-programs-'));
@@ -58,7 +61,7 @@ try {
   run('perlcritic', ['--quiet', '--profile', join(top, 'scripts/perlcriticrc'), ...placesOf('perl')]);
   run('pyflakes3', placesOf('python'));
   const sources = ['bench', 'src', 'test'].flatMap(filesBelow).filter((place) => /\.[ch]$/.test(place));
-  run('clang-format', ['--dry-run', '--Werror', ...sources.map((place) => join(top, place))]);
+  checkFormat(sources.map((place) => join(top, place)));
   for (const program of ['deputy', 'pack']) run('cppcheck', [...cppcheckOptions, join(top, 'src/helpers', program)]);
 } finally {
   rmSync(work, { recursive: true });
@@ -70,21 +73,30 @@ function placesOf(/** @type {string} */ language) {
   return programs.filter((program) => program.language === language).map(({ place }) => place);
 }
 
+function checkFormat(/** @type {string[]} */ paths) {
+  const { stdout } = spawnSync('clang-format', ['--version'], { encoding: 'utf8' });
+  const [, version] = /version (\d+)/.exec(stdout ?? '') ?? [];
+  if (version === undefined || formatterVersions.includes(version) || process.env['CI'] !== undefined)
+    run('clang-format', ['--dry-run', '--Werror', ...paths]);
+  else leaveOut('clang-format', `whose version is not ${formatterVersions.join(' or ')}`);
+}
+
 /** Runs a checker and prints its diagnostics, except Perl's "syntax OK". */
 function run(/** @type {string} */ checker, /** @type {string[]} */ args) {
   const { status, stdout, stderr, error } = spawnSync(checker, args, { cwd: work, encoding: 'utf8' });
-  if (error && 'code' in error && error.code === 'ENOENT' && !needsAllLinters) return leaveOut(checker);
+  if (error && 'code' in error && error.code === 'ENOENT' && !needsAllLinters)
+    return leaveOut(checker, 'which is not installed');
   if (error) throw error;
   const errors = (stdout + stderr).replace(/^.* syntax OK\n/m, '');
   process.stderr.write(errors);
   if (status !== 0 || errors !== '') isGood = false;
 }
 
-/** Names a missing checker, at the end of npm test or else at once. */
-function leaveOut(/** @type {string} */ checker) {
+/** Names a checker that cannot run, at the end of npm test or else at once. */
+function leaveOut(/** @type {string} */ checker, /** @type {string} */ why) {
   if (missing.has(checker)) return;
   missing.add(checker);
-  const line = `  the checks of ${checker}, which is not installed\n`;
+  const line = `  the checks of ${checker}, ${why}\n`;
   const skips = process.env['FARM_TEST_SKIPS'];
   if (skips === undefined) process.stderr.write(`Left out:\n${line}`);
   else appendFileSync(skips, line);

@@ -15,8 +15,9 @@ enum { MEMORY_ADVICE = 2, MEMORY_NEW_SIZE = 2, MEMORY_NEW_START = 4 };
 enum { FUTEX_WORD, FUTEX_OPERATION, FUTEX_TIMEOUT = 3 };
 
 // Initializes an array with all six.
-#define CALL_ARGUMENTS(call)                                                                                           \
-  { (call)->rdi, (call)->rsi, (call)->rdx, (call)->r10, (call)->r8, (call)->r9 }
+// clang-format off
+#define CALL_ARGUMENTS(call) {(call)->rdi, (call)->rsi, (call)->rdx, (call)->r10, (call)->r8, (call)->r9}
+// clang-format on
 
 static inline uint64_t call_argument(const Registers *call, int position) {
   return (uint64_t[])CALL_ARGUMENTS(call)[position];

@@ -31,7 +31,7 @@ enum { IS_WP_ALLOWED = 1, IS_WRITTEN = 2, IS_FILE = 4, IS_PRESENT = 8, IS_SWAPPE
 #define PROCESS_CLOCK(pid, kind) ((clockid_t)(~(unsigned)(pid) << 3 | (kind)))
 enum { CPUCLOCK_PROF, CPUCLOCK_VIRT, CPUCLOCK_SCHED }; // the sampled time in all, and in user mode; the exact time
 #define PROCESS_CPU_CLOCK(pid) PROCESS_CLOCK(pid, CPUCLOCK_SCHED)
-#define IS_THREAD_CLOCK(clock) (((clock)&4) != 0)
+#define IS_THREAD_CLOCK(clock) ((4 & (clock)) != 0)
 #define PID_OF_CLOCK(clock) (~((clock) >> 3))
 
 // The si_code of a SIGSYS from a filter: SYS_SECCOMP in seccomp(2).
@@ -43,4 +43,6 @@ enum { ADVICE_COLLAPSE = 25 };
 enum { NR_FCHMODAT2 = 452 };
 #define SYSCALL_INSTRUCTION_BYTES 2
 #define TRAP_FLAG 0x100ULL
-#define SIGNAL_BIT(signal) (1UL << ((signal)-1))
+// clang-format off
+#define SIGNAL_BIT(signal) (1UL << ((signal) - 1))
+// clang-format on

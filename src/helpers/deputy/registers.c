@@ -26,7 +26,10 @@
 #define LAST_EXTENDED 7
 
 uint64_t components;
-static struct { uint32_t offset, size; } layout[LAST_EXTENDED + 1];
+static struct {
+  uint32_t offset;
+  uint32_t size;
+} layout[LAST_EXTENDED + 1];
 static bool has_xsave;
 static union {
   uint8_t bytes[16384];

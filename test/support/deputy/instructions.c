@@ -119,7 +119,8 @@ static uint64_t generated(void) {
   void *code = mmap(NULL, 4096, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   memcpy(code, untabled, 16);
   mprotect(code, 4096, PROT_READ | PROT_EXEC);
-  return ((uint64_t(*)(void))code)();
+  typedef uint64_t Function(void);
+  return ((Function *)code)();
 }
 
 // The library computes with `fyl2x`.
@@ -168,8 +169,9 @@ static uint64_t threads(void) {
   return sum;
 }
 
-#define SCENE(name)                                                                                                    \
-  { #name, name }
+// clang-format off
+#define SCENE(name) {#name, name}
+// clang-format on
 static const struct {
   const char *name;
   uint64_t (*run)(void);

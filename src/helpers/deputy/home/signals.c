@@ -83,6 +83,7 @@ static uint64_t pending_in(const Thread *thread, uint32_t queue) {
   struct __ptrace_peeksiginfo_args request = {0, queue, COUNT(pending)};
   long count = trace(thread, PTRACE_PEEKSIGINFO, (uint64_t)&request, (uint64_t)pending);
   if (count == COUNT(pending)) all = strtoull(status_field(thread, queue == 0 ? "\nSigPnd:" : "\nShdPnd:"), NULL, 16);
+  // cppcheck-suppress uninitvar ; the kernel fills the array
   while (count-- > 0) all |= SIGNAL_BIT(pending[count].si_signo);
   return all == 0 ? 0 : all & ~get_signal_mask(thread);
 }
