@@ -27,7 +27,7 @@ it.each([
   ['never see each other', [nodes('up')], 'n1 is up, but sees 0 of 1 other after 300 s'],
   ['boot in a loop', [nodes('dhcp'), nodes('kernel')], 'n1 has stayed at'],
   ['have a silent server', [undefined], 'the server does not answer'],
-])('gives up after five minutes if the nodes %s', (_, states, message) => {
+])('gives up after some minutes if the nodes %s', (_, states, message) => {
   const repeated = Array.from({ length: 6 }, () => states).flat();
   watch(repeated.slice(0, 4));
   expect(() => watch(repeated)).toThrow(message);
@@ -36,6 +36,12 @@ it.each([
 it('waits for a slow boot that makes progress', () => {
   const stages = (['dhcp', 'kernel', 'root', 'up'] as const).map((stage) => nodes(stage));
   expect(() => watch([...stages.flatMap((state) => [state, undefined, state]), nodes('up', 1)])).not.toThrow();
+});
+
+it('waits longer on a host that was slow so far, but not for ever', () => {
+  const stays = (times: number) => [nodes('dhcp'), nodes('kernel'), ...Array(times).fill(nodes('root'))];
+  watch(stays(9));
+  expect(() => watch(stays(10))).toThrow('n1 has stayed at root for 800 s');
 });
 
 it('gives up at once if a machine or the server has ended', () => {

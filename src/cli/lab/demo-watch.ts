@@ -9,8 +9,10 @@ import type { Lab } from '../../lab/lab.ts';
 import { type MachineStage, openStages } from '../../lab/stages.ts';
 import { fetchStatus } from '../farm-status.ts';
 
-/** Maximum time without progress. An unaccelerated boot on two cores takes about a minute. */
-const stallTimeoutMs = 300_000;
+/** The time that a boot may always make no progress. An unaccelerated one on two cores takes about a minute. */
+const minPatienceMs = 300_000;
+/** The longest stage takes about twice as long as all before it, so a slow host gets this multiple of their time. */
+const patienceFactor = 4;
 
 /** Shows every machine's stage until all machines are up and see each other. Throws `demo.failed`, `demo.stuck`. */
 export async function watchBoot(directory: string, lab: Lab, signal: AbortSignal): Promise<FarmStatus> {
@@ -49,11 +51,13 @@ async function fetchUnlessBusy(directory: string): Promise<FarmStatus | undefine
 export class BootProgress {
   private readonly clock: Clock;
   private readonly seen = new Set<string>();
+  private readonly begunAt: number;
   private progressAt: number;
 
   constructor(clock: Clock) {
     this.clock = clock;
-    this.progressAt = clock.now();
+    this.begunAt = clock.now();
+    this.progressAt = this.begunAt;
   }
 
   /** `nodes` is undefined if the server has not answered. Throws `demo.failed`, `demo.stuck`. */
@@ -69,7 +73,7 @@ export class BootProgress {
     if (failed !== undefined)
       throw new FarmError('demo.failed', `${failed.name} cannot boot: ${failed.detail}`, hintFor(failed.name));
     if (!this.isStalled(nodes ?? [])) return;
-    const time = `${stallTimeoutMs / 1000} s`;
+    const time = `${Math.round(this.patienceMs() / 1000)} s`;
     if (nodes === undefined) throw new FarmError('demo.stuck', `the server does not answer, after ${time}`, serverHint);
     const late = nodes.find(({ stage }) => stage !== 'up') ?? nodes.find((node) => !isComplete(node, nodes.length));
     if (late === undefined) return;
@@ -83,7 +87,11 @@ export class BootProgress {
     for (const { name, stage, detail, agent } of nodes)
       this.seen.add(JSON.stringify([name, stage, detail, agent?.counts.alive]));
     if (this.seen.size > known) this.progressAt = this.clock.now();
-    return this.clock.now() - this.progressAt > stallTimeoutMs;
+    return this.clock.now() - this.progressAt > this.patienceMs();
+  }
+
+  private patienceMs(): number {
+    return Math.max(minPatienceMs, patienceFactor * (this.progressAt - this.begunAt));
   }
 }
 
