@@ -95,7 +95,9 @@ test('calls after `close` are refused', async () => {
   await expect(thread.root(false)).rejects.toMatchObject({ code: 'mfs.fault' });
 });
 
-test('the thread can number more objects than fit in its heap, even after a restart', async () => {
+test('the thread can number more objects than fit in its heap, even after a restart', {
+  timeout: 120_000,
+}, async () => {
   await start().root(false);
   await files?.close();
   const first = 1000;

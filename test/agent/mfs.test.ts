@@ -27,6 +27,8 @@ import { type TcpExchange, tcpExchange } from '../support/rpc-client.ts';
 
 const { OK, ACCES, IO, JUKEBOX, NOENT, PERM, STALE, XDEV } = statusNumbers;
 const me = { uid: process.geteuid?.() ?? 0, gid: process.getegid?.() ?? 0 };
+/** The mode of a made-up directory refuses an ordinary user before its nature does. */
+const notCreated = me.uid === 0 ? PERM : ACCES;
 
 interface Environment {
   readonly scratch: string;
@@ -131,7 +133,7 @@ describe('/mfs', () => {
     const reason = (await target('lastexec')) ?? '';
     expect(reason).toMatch(/^unknown: [^/]+$/);
     expect((await environment.client.lookup(environment.top, reason)).status).toBe(NOENT);
-    expect((await environment.client.create(environment.top, reason)).status).toBe(PERM);
+    expect((await environment.client.create(environment.top, reason)).status).toBe(notCreated);
   });
 
   test('a listing of /mfs has no handles for nodes, so that the kernel looks each node up', async () => {
@@ -145,7 +147,7 @@ describe('/mfs', () => {
   test('/mfs has no other names, and nobody can create any', async () => {
     for (const name of ['4', '02', 'other', '99999'])
       expect((await environment.client.lookup(environment.top, name)).status).toBe(NOENT);
-    expect((await environment.client.mkdir(environment.top, 'x', {})).status).toBe(PERM);
+    expect((await environment.client.mkdir(environment.top, 'x', {})).status).toBe(notCreated);
     expect((await environment.client.rmdir(environment.top, '2')).status).not.toBe(OK);
   });
 
@@ -372,7 +374,7 @@ describe('mounts of a node', () => {
     expect(await names(proc)).toEqual(['.', '..']);
     expect(await names(tmp)).toEqual(['.', '..', 'f', 'sys']);
     expect(await names(sys)).toEqual(['.', '..']);
-    expect((await client.mkdir(proc, 'x', {})).status).toBe(PERM);
+    expect((await client.mkdir(proc, 'x', {})).status).toBe(notCreated);
     expect((await client.remove(tmp, 'sys')).status).toBe(ACCES);
     expect((await client.rename(tmp, 'f', root, 'f')).status).toBe(XDEV);
     expect(new Set([root, proc, tmp, sys].map((handle) => ownerOf(handle.readUInt32BE(4)).mount)).size).toBe(4);

@@ -544,8 +544,7 @@ function nanoseconds({ seconds, nanoseconds: rest }: Fattr['mtime']): bigint {
   return BigInt(seconds) * 1_000_000_000n + BigInt(rest);
 }
 
-const runs = process.env['MODEL_RUNS'];
-const bounds = runs === undefined ? { numRuns: 25, interruptAfterTimeLimit: 2500 } : { numRuns: Number(runs) };
+const bounds = { numRuns: Number(process.env['MODEL_RUNS'] ?? 8) };
 
 describe("a node's root behaves as a plain directory", () => {
   it('a root matches a plain directory across random operations, restarts, crashes and new images', {

@@ -7,10 +7,11 @@ import * as asyncFs from '../../src/base/disk/async-fs.ts';
 import { Journal } from '../../src/base/journal/journal.ts';
 import { OpenFiles } from '../../src/tree/open-files.ts';
 import { Contents } from '../../src/tree/private/contents.ts';
+import { needs } from '../support/needs.ts';
 import { nfsFixture } from '../support/nfs-fixture.ts';
 import { openDiskFixture } from './disk/fixture.ts';
 
-test('a shared file whose sync fails before its COMMIT gets another verifier', async () => {
+test('a shared file whose sync fails before its COMMIT gets another verifier', needs('root'), async () => {
   const environment = openDiskFixture();
   onTestFinished(() => environment.end());
   const { queue } = environment.tree;
@@ -29,7 +30,7 @@ test('a shared file whose sync fails before its COMMIT gets another verifier', a
   expect(committed.verifier).not.toEqual(verifier);
 });
 
-test('on NFS, a write that takes the error of earlier ones changes the verifier', async () => {
+test('on NFS, a write that takes the error of earlier ones changes the verifier', needs('root'), async () => {
   const { tree, end } = openDiskFixture();
   onTestFinished(end);
   Object.assign(Reflect.get(tree, 'jobs'), { storage: 'indirect' });

@@ -21,12 +21,14 @@ import { expect, it } from 'vitest';
 import { whenReady } from '../../../src/base/disk/waiting-call.ts';
 import { systemCode } from '../../../src/base/errors.ts';
 import { type AttributeChange, type NewObject, type ObjectId, type Tree, TreeError } from '../../../src/tree/tree.ts';
+import { can } from '../../support/needs.ts';
 import { at, type Environment, onDisk, openDiskFixture, text } from './fixture.ts';
 
 const names = ['a', 'b', 'c', '\xe9\xff', 'x (deleted)'];
 const name = fc.constantFrom(...names);
 const path = fc.array(name, { minLength: 1, maxLength: 3 }).map((parts) => parts.join('/'));
-const mode = fc.constantFrom(0o600, 0o644, 0o755, 0o4755, 0o1777);
+/** A write of an ordinary user clears the setuid bit. */
+const mode = fc.constantFrom(0o600, 0o644, 0o755, can('root') ? 0o4755 : 0o750, 0o1777);
 
 type Operation =
   | {
