@@ -5,6 +5,7 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import * as asyncFs from '../../../src/base/disk/async-fs.ts';
 import { logsInOrder } from '../../../src/base/disk/ordered-log.ts';
 import { NotReady, whenReady } from '../../../src/base/disk/waiting-call.ts';
+import { needs } from '../../support/needs.ts';
 import { nfsFixture } from '../../support/nfs-fixture.ts';
 import { at, type Environment, openDiskFixture, treeErrorCode } from './fixture.ts';
 
@@ -19,23 +20,27 @@ afterEach(async () => {
 
 const fileSync = 2;
 
-it('each call syncs one object, and the journal only for a new id, a new name or chosen nanoseconds', async () => {
-  const { client, root } = nfsFixture(environment.tree);
-  await client.mkdir(root, 'first'); // this also syncs the directory of the new journal
-  const [objects, journal] = [vi.spyOn(asyncFs, 'fsyncAsync'), vi.spyOn(asyncFs, 'fdatasyncAsync')];
-  const counts = async (call: Promise<{ readonly status: number }>) => {
-    expect((await call).status).toBe(0);
-    return [objects, journal].map((spy) => spy.mock.calls.splice(0).length);
-  };
-  const created = client.create(root, 'new', { mode: 0o600 });
-  const withName = logsInOrder(statfsSync(environment.directory).type) ? 1 : 2;
-  expect(await counts(created)).toEqual([withName, 1]);
-  const file = (await created).handle!;
-  expect(await counts(client.setattr(file, { mode: 0o644, atime: 'now', mtime: 'now' }))).toEqual([1, 0]);
-  expect(await counts(client.write(file, 0, Buffer.from('text'), fileSync))).toEqual([1, 0]);
-  expect(await counts(client.setattr(file, { mtime: { seconds: 5, nanoseconds: 1 } }))).toEqual([1, 1]);
-  expect(await counts(client.rename(root, 'new', root, 'saved'))).toEqual([1, 1]);
-});
+it(
+  'each call syncs one object, and the journal only for a new id, a new name or chosen nanoseconds',
+  needs('root'),
+  async () => {
+    const { client, root } = nfsFixture(environment.tree);
+    await client.mkdir(root, 'first'); // this also syncs the directory of the new journal
+    const [objects, journal] = [vi.spyOn(asyncFs, 'fsyncAsync'), vi.spyOn(asyncFs, 'fdatasyncAsync')];
+    const counts = async (call: Promise<{ readonly status: number }>) => {
+      expect((await call).status).toBe(0);
+      return [objects, journal].map((spy) => spy.mock.calls.splice(0).length);
+    };
+    const created = client.create(root, 'new', { mode: 0o600 });
+    const withName = logsInOrder(statfsSync(environment.directory).type) ? 1 : 2;
+    expect(await counts(created)).toEqual([withName, 1]);
+    const file = (await created).handle!;
+    expect(await counts(client.setattr(file, { mode: 0o644, atime: 'now', mtime: 'now' }))).toEqual([1, 0]);
+    expect(await counts(client.write(file, 0, Buffer.from('text'), fileSync))).toEqual([1, 0]);
+    expect(await counts(client.setattr(file, { mtime: { seconds: 5, nanoseconds: 1 } }))).toEqual([1, 1]);
+    expect(await counts(client.rename(root, 'new', root, 'saved'))).toEqual([1, 1]);
+  },
+);
 
 it('a call looks at its object once, and again after it had to wait', async () => {
   const { tree, directory, outside } = environment;
@@ -54,7 +59,7 @@ it('a call looks at its object once, and again after it had to wait', async () =
   expect(await treeErrorCode(() => tree.attributes(id))).toBe('STALE');
 });
 
-it('the reply to a change that has failed halfway has the new attributes', async () => {
+it('the reply to a change that has failed halfway has the new attributes', needs('root'), async () => {
   const { client, root } = nfsFixture(environment.tree);
   const file = (await client.create(root, 'f', { mode: 0o600 })).handle!;
   vi.spyOn(asyncFs, 'utimesAsync').mockRejectedValue(Object.assign(new Error('I/O error'), { code: 'EIO' }));
