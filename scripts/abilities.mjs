@@ -17,6 +17,12 @@ const abilities = {
     what: 'CAP_SYS_ADMIN or CAP_CHECKPOINT_RESTORE, to read /proc/PID/map_files',
     probe: succeeds(/* sh */ 'set -- /proc/$$/map_files/*; head -c 1 "$1"'),
   },
+  othersProcesses: {
+    what: "CAP_SYS_PTRACE, to read /proc/PID/fd of another user's process",
+    probe: succeeds(
+      /* sh */ 'setpriv --reuid 70000 sh -c \'echo $$; exec yes\' | { read -r pid; readlink "/proc/$pid/fd/1"; }',
+    ),
+  },
   userNamespaces: {
     what: 'user namespaces',
     probe: succeeds('unshare --map-root-user true'),

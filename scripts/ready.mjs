@@ -40,6 +40,7 @@ export const unitPackages = [
   'cpio',
   'git',
   'bzip2',
+  'iproute2',
   'libarchive-tools',
   'openssl',
   'procps',

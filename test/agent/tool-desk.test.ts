@@ -80,7 +80,7 @@ test("mps lists its user's processes, even if the reader stops early", async () 
   expect(await start('{ sleep 0.2; mps ax; echo $? >&2; } | true').ended).toMatchObject({ complaint: '0\n' });
 });
 
-test('a tool has the permissions of its user', needs('root'), async () => {
+test('a tool has the permissions of its user', needs('root', 'othersProcesses'), async () => {
   expect(await start('mosctl stay', 1000).ended).toMatchObject({
     status: 2,
     complaint: expect.stringContaining('only root may write /hpc/admin/stay'),

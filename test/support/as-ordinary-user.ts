@@ -5,8 +5,9 @@ import { buildSync } from 'esbuild';
 
 /** Returns the output of the module `source`, whose imports are relative to `directory`. */
 export function asOrdinaryUser(directory: string, source: string): string {
-  const contents = `if (process.geteuid() === 0) process.setuid(65534);\n${source}`;
-  const stdin = { contents, resolveDir: directory };
+  const stdin = { contents: source, resolveDir: directory };
   const [bundle] = buildSync({ stdin, bundle: true, platform: 'node', format: 'esm', write: false }).outputFiles;
-  return execFileSync(process.execPath, ['--input-type=module'], { input: bundle?.text, encoding: 'utf8' });
+  // Debian's Node.js refuses process.setuid. The link works even if Node.js is installed in root's home.
+  const user = process.geteuid?.() === 0 ? { uid: 65534, cwd: '/' } : {};
+  return execFileSync('/proc/self/exe', ['--input-type=module'], { input: bundle?.text, encoding: 'utf8', ...user });
 }

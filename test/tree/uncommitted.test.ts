@@ -34,6 +34,7 @@ test('on NFS, a write that takes the error of earlier ones changes the verifier'
   const { tree, end } = openDiskFixture();
   onTestFinished(end);
   Object.assign(Reflect.get(tree, 'jobs'), { storage: 'indirect' });
+  Object.assign(tree, { isOverlay: false }); // in a container, the temporary directory is on an overlay
   const { client, root } = nfsFixture(tree);
   const file = (await client.create(root, 'f', { mode: 0o644 })).handle!;
   const { verifier } = await client.write(file, 0, Buffer.from('x'));
