@@ -26,14 +26,13 @@ import { type ImageEntry, imageBase } from '../../src/tree/image-base.ts';
 import { OpenFiles } from '../../src/tree/open-files.ts';
 import { LayeredTree } from '../../src/tree/private/layered-tree.ts';
 import { PrivateStore } from '../../src/tree/private/private-store.ts';
-import { can } from '../support/needs.ts';
+import { needs } from '../support/needs.ts';
 import { testKey } from '../support/nfs-farm.ts';
 import { environmentOwner, nfsFixture } from '../support/nfs-fixture.ts';
 import type { Fattr, Nfs3Client } from '../support/nfs3-client.ts';
 import { type Path, PlainDirectory, type PlainObject } from '../support/plain-directory.ts';
 import { client, testDisk } from './fixtures.ts';
 
-const isRoot = can('root');
 /** A file system in memory if there is one, because the speed of the disk does not matter here. */
 const scratch = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
 
@@ -59,28 +58,24 @@ const action = fc.oneof(
       target: fc.constantFrom('b', '../x\xff', 'y'.repeat(300)),
     }),
   },
-  ...(isRoot
-    ? [
-        {
-          weight: 1,
-          arbitrary: fc.record({
-            do: fc.constant('mknod' as const),
-            at: place,
-            kind: fc.constantFrom('block' as const, 'character', 'fifo'),
-            mode,
-          }),
-        },
-        {
-          weight: 2,
-          arbitrary: fc.record({
-            do: fc.constant('chown' as const),
-            at: place,
-            uid: fc.constantFrom(0, 5, 70_000),
-            gid: fc.constantFrom(0, 7),
-          }),
-        },
-      ]
-    : []),
+  {
+    weight: 1,
+    arbitrary: fc.record({
+      do: fc.constant('mknod' as const),
+      at: place,
+      kind: fc.constantFrom('block' as const, 'character', 'fifo'),
+      mode,
+    }),
+  },
+  {
+    weight: 2,
+    arbitrary: fc.record({
+      do: fc.constant('chown' as const),
+      at: place,
+      uid: fc.constantFrom(0, 5, 70_000),
+      gid: fc.constantFrom(0, 7),
+    }),
+  },
   { weight: 2, arbitrary: fc.record({ do: fc.constant('link' as const), at: place, to: place }) },
   { weight: 5, arbitrary: fc.record({ do: fc.constant('rename' as const), at: place, to: place }) },
   { weight: 3, arbitrary: fc.record({ do: fc.constant('remove' as const), at: place }) },
@@ -546,7 +541,7 @@ function nanoseconds({ seconds, nanoseconds: rest }: Fattr['mtime']): bigint {
 
 const bounds = { numRuns: Number(process.env['MODEL_RUNS'] ?? 8) };
 
-describe("a node's root behaves as a plain directory", () => {
+describe("a node's root behaves as a plain directory", needs('root'), () => {
   it('a root matches a plain directory across random operations, restarts, crashes and new images', {
     timeout: 86_400_000,
   }, async () => {
