@@ -9,10 +9,10 @@ import type { Lab } from '../../lab/lab.ts';
 import { type MachineStage, openStages } from '../../lab/stages.ts';
 import { fetchStatus } from '../farm-status.ts';
 
-/** The time that a boot may always make no progress. An unaccelerated one on two cores takes about a minute. */
-const minPatienceMs = 300_000;
+/** The shortest timeout for a boot without progress. An unaccelerated one on two cores takes about a minute. */
+const minStallTimeoutMs = 300_000;
 /** The longest stage takes about twice as long as all before it, so a slow host gets this multiple of their time. */
-const patienceFactor = 4;
+const stallTimeoutFactor = 4;
 
 /** Shows every machine's stage until all machines are up and see each other. Throws `demo.failed`, `demo.stuck`. */
 export async function watchBoot(directory: string, lab: Lab, signal: AbortSignal): Promise<FarmStatus> {
@@ -73,7 +73,7 @@ export class BootProgress {
     if (failed !== undefined)
       throw new FarmError('demo.failed', `${failed.name} cannot boot: ${failed.detail}`, hintFor(failed.name));
     if (!this.isStalled(nodes ?? [])) return;
-    const time = `${Math.round(this.patienceMs() / 1000)} s`;
+    const time = `${Math.round(this.stallTimeoutMs() / 1000)} s`;
     if (nodes === undefined) throw new FarmError('demo.stuck', `the server does not answer, after ${time}`, serverHint);
     const late = nodes.find(({ stage }) => stage !== 'up') ?? nodes.find((node) => !isComplete(node, nodes.length));
     if (late === undefined) return;
@@ -87,11 +87,11 @@ export class BootProgress {
     for (const { name, stage, detail, agent } of nodes)
       this.seen.add(JSON.stringify([name, stage, detail, agent?.counts.alive]));
     if (this.seen.size > known) this.progressAt = this.clock.now();
-    return this.clock.now() - this.progressAt > this.patienceMs();
+    return this.clock.now() - this.progressAt > this.stallTimeoutMs();
   }
 
-  private patienceMs(): number {
-    return Math.max(minPatienceMs, patienceFactor * (this.progressAt - this.begunAt));
+  private stallTimeoutMs(): number {
+    return Math.max(minStallTimeoutMs, stallTimeoutFactor * (this.progressAt - this.begunAt));
   }
 }
 
