@@ -3,7 +3,7 @@
 import type { DiskQueue } from '../../base/disk/disk-queue.ts';
 import { SharedRun } from '../../base/disk/shared-run.ts';
 import { currentCall } from '../../base/disk/waiting-call.ts';
-import { systemCode } from '../../base/errors.ts';
+import { errorMessage, FarmError, hasCode, systemCode } from '../../base/errors.ts';
 import type { Journal } from '../../base/journal/journal.ts';
 import type { ObjectId } from '../tree.ts';
 import type { Entry } from './journal-entry.ts';
@@ -30,8 +30,8 @@ export class IdJournal {
   private readonly pending: Entry[] = [];
   private readonly writes = new SharedRun(() => this.write());
   private readonly syncs = new SharedRun(() => this.sync());
-  /** The last write failed on a full disk. */
-  private isFull = false;
+  /** Why the last write failed. */
+  private writeError: unknown;
   /** All lower ids are in the file. */
   private firstUnwritten: ObjectId;
   /** All lower ids are on disk. */
@@ -133,10 +133,10 @@ export class IdJournal {
         this.writtenSinceSync += this.pending.splice(0, entries.length).length;
       }
       this.firstUnwritten = next;
-      this.isFull = false;
+      this.writeError = undefined;
     } catch (error) {
-      if (!this.isFull) this.failed(error);
-      this.isFull = true;
+      if (this.writeError === undefined) this.failed(error);
+      this.writeError = error;
       this.room?.lost();
     }
     if (this.writtenSinceSync >= entriesPerSync) void this.syncOrReport();
@@ -149,16 +149,23 @@ export class IdJournal {
     this.unsynced = new Set();
     this.writtenSinceSync = 0;
     await this.writes.run();
-    if (this.isFull) await this.writes.run();
+    if (this.writeError !== undefined) await this.writes.run();
     if (this.journal.isLost) {
       this.compact();
       await this.rewriting;
     }
-    const { firstUnwritten, isFull } = this;
+    const { firstUnwritten, writeError } = this;
     await this.disk.run('sync', () => this.journal.stable());
     this.firstUnsynced = firstUnwritten;
+    if (writeError !== undefined && !hasCode(writeError, ['ENOSPC', 'EDQUOT']))
+      throw new FarmError(
+        'journal.sync',
+        `the ids of shared files could not be written to disk: ${errorMessage(writeError)}`,
+        'check that the disk is not failing (dmesg)',
+        writeError,
+      );
     this.isSyncFailing = false;
-    if (isFull) return;
+    if (writeError !== undefined) return;
     this.syncing = new Set();
     await this.room?.keep(this.journal.size);
   }

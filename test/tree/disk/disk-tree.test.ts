@@ -556,30 +556,54 @@ describe('objects', () => {
   });
 });
 
-describe('when the disk is full', () => {
-  const fill = () =>
-    vi
-      .spyOn(Journal.prototype, 'appendAsync')
-      .mockRejectedValue(Object.assign(new Error('no space left on device'), { code: 'ENOSPC' }));
+const failAppends = (code: string) =>
+  vi.spyOn(Journal.prototype, 'appendAsync').mockRejectedValue(Object.assign(new Error(code), { code }));
 
-  it('calls that need no space succeed, one warning is logged, and object numbers are written later', async () => {
-    for (const name of ['a', 'b', 'c']) make(name);
-    const full = fill();
+test.each(['EROFS', 'EIO'])(
+  'a file whose number meets %s is not confirmed until the number is written',
+  async (code) => {
+    const { tree } = environment;
+    make('old');
+    await tree.stable();
+    const broken = failAppends(code);
     let id: number;
     try {
-      expect([...environment.tree.entries(environment.tree.root, 0)]).toHaveLength(3);
-      id = at(environment.tree, 'a');
-      expect(await text(environment.tree, id)).toBe('a');
-      await environment.tree.remove(environment.tree.root, 'b');
-      await environment.tree.rename(environment.tree.root, 'a', environment.tree.root, 'd');
-      await environment.tree.stable();
-      expect(environment.events).toEqual(['tree.journal']);
+      id = await tree.create(tree.root, 'new', file, {});
+      expect(await treeErrorCode(() => tree.stable([id]))).toBe('IO');
+      expect(await treeErrorCode(() => tree.commit(id))).toBe('IO');
+      expect(await text(tree, at(tree, 'old'))).toBe('old');
     } finally {
-      full.mockRestore();
+      broken.mockRestore();
     }
-    await environment.restart();
-    expect(await text(environment.tree, id)).toBe('a');
-  });
+    await tree.stable([id]);
+    expect(readFileSync(join(environment.outside, '..', 'state', 'ids'), 'utf8')).toContain('"new"');
+  },
+);
+
+describe('when the disk is full', () => {
+  const fill = () => failAppends('ENOSPC');
+
+  it.each(['ENOSPC', 'EDQUOT'])(
+    'calls that need no space succeed despite %s, with one warning, and numbers are written later',
+    async (code) => {
+      for (const name of ['a', 'b', 'c']) make(name);
+      const full = failAppends(code);
+      let id: number;
+      try {
+        expect([...environment.tree.entries(environment.tree.root, 0)]).toHaveLength(3);
+        id = at(environment.tree, 'a');
+        expect(await text(environment.tree, id)).toBe('a');
+        await environment.tree.remove(environment.tree.root, 'b');
+        await environment.tree.rename(environment.tree.root, 'a', environment.tree.root, 'd');
+        await environment.tree.stable();
+        expect(environment.events).toEqual(['tree.journal']);
+      } finally {
+        full.mockRestore();
+      }
+      await environment.restart();
+      expect(await text(environment.tree, id)).toBe('a');
+    },
+  );
 
   it('on a full disk, no more object numbers are allocated than crash recovery skips', async () => {
     const open = () =>
