@@ -33,7 +33,9 @@ describe('an unprivileged container', { timeout: 3_600_000 }, () => {
   });
 
   it('passes npm test as root, and names what it leaves out', async () => {
-    expect(await typed('npm test')).toMatch(/\nLeft out.*\n(.*\n)*.* need CAP_SYS_ADMIN .*\n.*xsave\.test\.ts/);
+    expect(await typed('npm test')).toMatch(
+      /\nLeft out.*\n(.*\n)*.* need CAP_SYS_ADMIN .*\n( {4}.*\n)*.*xsave\.test\.ts/,
+    );
   });
 
   it('builds the image and boots the demo as root', async () => {
