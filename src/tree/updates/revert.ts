@@ -7,7 +7,7 @@ import { isDirectoryDigest, unknown } from '../digest.ts';
 import { adaptStored } from '../private/adapt.ts';
 import { type Edit, findEdits, isInPlace } from '../private/edits.ts';
 import type { ImageHistory } from '../private/infer-origins.ts';
-import { directoryOverrides } from '../private/origins.ts';
+import { directoryOverrides, overridesAfter } from '../private/origins.ts';
 import type { PrivateStore } from '../private/private-store.ts';
 import { baseAt, isAtOrBelow, objectOf, type Root, realPath } from '../private/root.ts';
 import { type Origin, permissionKeys } from '../private/rows.ts';
@@ -122,14 +122,36 @@ function* chosenConflicts(root: Root, { next, history, isChosen }: ConflictChoic
 export async function revertConflicts(store: PrivateStore, choice: ConflictChoice, nowMs: number): Promise<Restored> {
   const restored = await changeTreeIf(store, nowMs, function* (root) {
     const conflicts = yield* chosenConflicts(root, choice);
-    if (conflicts.length === 0) return undefined;
-    const pathsOf = (ofPermissions: boolean) =>
-      conflicts.flatMap(({ path, node }) =>
-        (node === 'owner' || node === 'mode') === ofPermissions ? [path.replace(/^\/$/, '')] : [],
-      );
-    return (draft: Draft) => reverting(draft, pathsOf(false), new Set(pathsOf(true)));
+    return conflicts.length === 0 ? undefined : (draft: Draft) => revertingConflicts(draft, conflicts);
   });
   return restored ?? nothing;
+}
+
+function* revertingConflicts(draft: Draft, conflicts: readonly TreeConflict[]): Steps<Restored> {
+  const ofPermissions = conflicts.flatMap(({ node, parts }) => (node === 'owner' || node === 'mode' ? parts : []));
+  const inPlace = new Set(ofPermissions.filter(({ edit }) => isInPlace(edit)).map(({ edit }) => edit.path));
+  const hidden = new Map(ofPermissions.map(({ edit, now }) => [edit.path, now]));
+  const replaced = new Set<string>();
+  for (const edit of yield* findEdits(draft, ({ path }) => hidden.has(path))) {
+    const now = hidden.get(edit.path);
+    if (now !== undefined && takePermissions(draft, edit, now)) replaced.add(edit.path);
+  }
+  const tops = conflicts
+    .map(({ path }) => path.replace(/^\/$/, ''))
+    .filter((path) => !inPlace.has(path) && !replaced.has(path));
+  const { paths, keptIn } = yield* reverting(draft, tops, inPlace);
+  return { paths: [...paths, ...replaced].sort(), keptIn };
+}
+
+/** Gives a directory that hides one of the base that one's owner and mode. Returns false for any other edit. */
+function takePermissions(draft: Draft, { id, directory, name }: Edit, now: Origin): boolean {
+  if (id === undefined || !isDirectoryDigest(now.digest) || objectOf(draft, id)?.kind !== 'directory') return false;
+  const own = draft.object(id);
+  const { mode = own.mode, uid = own.uid, gid = own.gid } = now;
+  const wanted = { mode, uid, gid };
+  draft.put({ ...own, ...wanted, overrides: overridesAfter(own, wanted, draft.base.object(id)) });
+  draft.state.names.get(directory)?.setOrigin(name, now);
+  return true;
 }
 
 /** Accepts the node's versions, until the base changes them again. Returns the paths of the conflicts. */

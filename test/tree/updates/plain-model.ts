@@ -82,7 +82,7 @@ export class PlainModel {
       const set = earlier.seen === undefined && isDirectory ? undefined : earlier.set;
       this.changes.set(path, { how, item, seen: earlier.seen, set });
     } else {
-      const set = below && { mode: below.mode, uid: below.uid, ...earlier?.set };
+      const set = below && { mode: earlier?.set?.mode ?? below.mode, uid: earlier?.set?.uid ?? below.uid };
       this.changes.set(path, { how, item, seen: earlier?.seen ?? this.content(path), set });
     }
   }
@@ -202,8 +202,10 @@ export class PlainModel {
   revertConflicts(): void {
     const ofContent = this.judged('content');
     for (const path of this.judged('permissions')) {
-      const change = this.changes.get(path);
-      if (change?.how !== 'edited' || change.seen !== undefined) this.drop((each) => isBelow(each, path));
+      const [change, below] = [this.changes.get(path), this.below(path)];
+      if (change?.how === 'own' && change.item.text === undefined && below !== undefined)
+        this.changes.set(path, { ...change, item: below, set: { mode: below.mode, uid: below.uid } });
+      else if (change?.how !== 'edited' || change.seen !== undefined) this.drop((each) => isBelow(each, path));
       else change.set = {};
       this.follow(path);
     }

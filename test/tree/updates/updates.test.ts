@@ -153,6 +153,41 @@ describe('under a running node', () => {
     expect([paths, node.id('/net/data')]).toEqual([['/net/notes', '/other'], id]);
   });
 
+  it.each([
+    ['made anew', 'before'],
+    ['made anew', 'after'],
+    ['renamed there', 'before'],
+    ['renamed there', 'after'],
+  ])("a directory that was %s takes the image's new owner %s the boot, and keeps its files", async (how, when) => {
+    const layoutWith = (uid: number) => ({ '/db': { uid, mode: 0o750 }, '/other': {} });
+    node = await TestNode.booted(layoutWith(100));
+    await node.remove('/db');
+    await (how === 'made anew' ? node.mkdir('/db') : node.rename('/other', '/db'));
+    await node.write('/db/data', 'data');
+    const next = imageOf(layoutWith(101));
+    if (when === 'after') await node.boot(next);
+    expect(node.conflicts(next)).toEqual(['/db owner changed']);
+    expect(await node.revertConflicts('', next)).toEqual({ paths: ['/db'], keptIn: undefined });
+    await node.boot(next);
+    await node.open();
+    expect(node.conflicts()).toEqual([]);
+    expect(Object.fromEntries(await node.items())).toMatchObject({
+      '/db': { uid: 101, mode: 0o750 },
+      '/db/data': { text: 'data' },
+    });
+    expect(node.conflicts(imageOf(layoutWith(100)))).toEqual(['/db owner changed']);
+  });
+
+  it("a directory in place of a file is set aside when the file's new mode is taken", async () => {
+    node = await TestNode.booted({ '/a': 'one' });
+    await node.remove('/a');
+    await node.mkdir('/a');
+    await node.write('/a/data', 'data');
+    await node.boot(imageOf({ '/a': { text: 'one', mode: 0o600 } }));
+    const { keptIn } = await node.revertConflicts();
+    expect([node.conflicts(), await node.text('/a'), await node.text(`${keptIn}/a/data`)]).toEqual([[], 'one', 'data']);
+  });
+
   it('conflicts with the next image can be ended before the boot', async () => {
     node = await TestNode.booted({ '/a': 'one', '/b': 'one', '/srv': {} });
     for (const path of ['/a', '/b']) await node.write(path, 'mine');
