@@ -31,7 +31,8 @@ export function migrationWorks(nodes: () => ThreeNodes): void {
 
     async function movedAsItCounts(step: string): Promise<void> {
       const job = `mosrun -L sh -c "i=0; while [ ! -e /run/enough ]; do i=\\$((i+1)); echo \\$i; ${step}; done; echo end \\$i" > /run/count &`;
-      const moves = [move('2', '2'), move('3', '3'), move('home', '0')].join('; ');
+      const counts = 'n=$(($(wc -l < /run/count) + 3)); until [ $(wc -l < /run/count) -ge $n ]; do sleep 0.5; done';
+      const moves = [move('2', '2'), move('3', '3'), move('home', '0')].map((each) => `${each}; ${counts}`).join('; ');
       expect(
         await n1(`rm -f /run/enough; ${job} ${begun}; ${moves}; touch /run/enough; wait $P; echo status $?`, 300),
       ).toBe('2\n3\n0\nstatus 0');
