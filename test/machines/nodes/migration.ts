@@ -34,7 +34,7 @@ export function migrationWorks(nodes: () => ThreeNodes): void {
       const counts = 'n=$(($(wc -l < /run/count) + 3)); until [ $(wc -l < /run/count) -ge $n ]; do sleep 0.5; done';
       const moves = [move('2', '2'), move('3', '3'), move('home', '0')].map((each) => `${each}; ${counts}`).join('; ');
       expect(
-        await n1(`rm -f /run/enough; ${job} ${begun}; ${moves}; touch /run/enough; wait $P; echo status $?`, 500),
+        await n1(`rm -f /run/enough; ${job} ${begun}; ${moves}; touch /run/enough; wait $P; echo status $?`, 300),
       ).toBe('2\n3\n0\nstatus 0');
       expect(
         await n1(
