@@ -67,5 +67,5 @@ function freeMegabytes(directory: string): string {
 
 function diskFullHint(): string {
   const elsewhere = process.geteuid?.() === 0 ? '' : '; also check $TMPDIR, where packages are installed';
-  return `free some space, which df -h shows; if there are older versions, farm image gc removes the unused ones${elsewhere}`;
+  return `free some space (see df -h); if there are older versions, farm image gc removes the unused ones${elsewhere}`;
 }

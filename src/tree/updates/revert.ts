@@ -130,7 +130,7 @@ export async function revertConflicts(store: PrivateStore, choice: ConflictChoic
 function* revertingConflicts(draft: Draft, conflicts: readonly TreeConflict[]): Steps<Restored> {
   const ofPermissions = conflicts.flatMap(({ node, parts }) => (node === 'owner' || node === 'mode' ? parts : []));
   const inPlace = new Set(ofPermissions.filter(({ edit }) => isInPlace(edit)).map(({ edit }) => edit.path));
-  const hidden = new Map(ofPermissions.map(({ edit, now }) => [edit.path, now]));
+  const hidden = new Map(ofPermissions.filter(({ edit }) => !isInPlace(edit)).map(({ edit, now }) => [edit.path, now]));
   const replaced = new Set<string>();
   for (const edit of yield* findEdits(draft, ({ path }) => hidden.has(path))) {
     const now = hidden.get(edit.path);
@@ -143,7 +143,7 @@ function* revertingConflicts(draft: Draft, conflicts: readonly TreeConflict[]): 
   return { paths: [...paths, ...replaced].sort(), keptIn };
 }
 
-/** Gives a directory that hides one of the base that one's owner and mode. Returns false for any other edit. */
+/** Copies owner and mode from a directory of the base to the one that hides it. Returns false for any other edit. */
 function takePermissions(draft: Draft, { id, directory, name }: Edit, now: Origin): boolean {
   if (id === undefined || !isDirectoryDigest(now.digest) || objectOf(draft, id)?.kind !== 'directory') return false;
   const own = draft.object(id);
