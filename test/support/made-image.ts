@@ -11,6 +11,8 @@ export interface MadeImage {
   readonly name: string;
   /** File contents by root-relative path. */
   readonly files: Readonly<Record<string, string>>;
+  /** The modes of empty directories, by name, at the top of the root. */
+  readonly directories?: Readonly<Record<string, number>>;
   readonly packages?: Readonly<Record<string, string>>;
   readonly release?: string;
   /** Milliseconds since the epoch. */
@@ -22,7 +24,7 @@ const epoch = 1_750_000_000;
 /** Publishes an image in `images` and returns its version. */
 export async function makeImage(
   images: string,
-  { name, files, packages = {}, release = '6.12.1-amd64', built = epoch * 1000 }: MadeImage,
+  { name, files, directories = {}, packages = {}, release = '6.12.1-amd64', built = epoch * 1000 }: MadeImage,
 ): Promise<string> {
   const directory = join(images, name);
   const building = openBuildDirectory(directory);
@@ -33,6 +35,7 @@ export async function makeImage(
     root.addParents(path, metadata.mtime);
     await root.addFile(path, { ...metadata, mode: 0o644 }, [Buffer.from(content)]);
   }
+  for (const [path, mode] of Object.entries(directories)) root.addDirectory(path, { ...metadata, mode });
   root.addSymlink('lib', metadata, 'usr/lib');
   root.addDirectory('dev', metadata);
   root.addSpecial('dev/null', metadata, 'character', { major: 1, minor: 3 });

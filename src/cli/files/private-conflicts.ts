@@ -163,8 +163,15 @@ async function endConflicts(
   for (const node of selectNodes(context.farm, names, options.exclude)) {
     const request = { node: node.name, action, paths: paths.length === 0 ? ['/'] : paths, onlyConflicts };
     const outcome = await withRefusal(() => submit(context, request));
-    if (outcome.refusal !== undefined) reportFailure(node, outcome.refusal, outcome.hint);
-    else results.push({ node: node.name, paths: outcome.paths.map(decodedPath), keptIn: outcome.keptIn });
+    const { refusal, hint, paths: changed, keptIn, postponed } = outcome;
+    if (refusal !== undefined) reportFailure(node, refusal, hint);
+    else
+      results.push({
+        node: node.name,
+        paths: changed.map(decodedPath),
+        keptIn,
+        postponed: postponed?.map(decodedPath),
+      });
   }
   report(options, results, () => outcomesText(action, results));
 }
@@ -187,22 +194,30 @@ interface NodeOutcome {
   readonly node: string;
   readonly paths: readonly string[];
   readonly keptIn: string | undefined;
+  readonly postponed: readonly string[] | undefined;
 }
 
 function outcomesText(action: TreeRequest['action'], results: readonly NodeOutcome[]): string {
   const byText = new Map<string, string[]>();
-  for (const result of results) {
-    const text = outcomeText(action, result);
-    byText.set(text, [...(byText.get(text) ?? []), result.node]);
-  }
+  for (const result of results)
+    for (const text of outcomeTexts(action, result)) byText.set(text, [...(byText.get(text) ?? []), result.node]);
   return [...byText].map(([text, nodes]) => `${foldNames(nodes)}: ${text}\n`).join('');
 }
 
-function outcomeText(action: TreeRequest['action'], { paths, keptIn }: NodeOutcome): string {
-  if (paths.length === 0) return action === 'keep' ? 'no such conflict' : 'nothing to revert';
-  const count = paths.length === 1 ? '1 path' : `${paths.length} paths`;
+function outcomeTexts(action: TreeRequest['action'], { paths, keptIn, postponed = [] }: NodeOutcome): string[] {
+  if (paths.length + postponed.length === 0) return [action === 'keep' ? 'no such conflict' : 'nothing to revert'];
   const where = keptIn === undefined ? '' : `; the node has its own versions in ${keptIn}`;
+  return [
+    ...pathsText(action === 'keep' ? 'kept' : 'reverted', paths, where),
+    ...pathsText('left', postponed, ' in conflict; repeat the command after the node has booted the new image'),
+  ];
+}
+
+/** Returns nothing for no paths. */
+function pathsText(verb: string, paths: readonly string[], remark: string): string[] {
+  if (paths.length === 0) return [];
+  const count = paths.length === 1 ? '1 path' : `${paths.length} paths`;
   const more = paths.length > maxListedPaths ? [`and ${paths.length - maxListedPaths} more; --json lists all`] : [];
   const lines = [...paths.slice(0, maxListedPaths).map(printable), ...more].map((line) => `\n  ${line}`);
-  return `${action === 'keep' ? 'kept' : 'reverted'} ${count}${where}${lines.join('')}`;
+  return [`${verb} ${count}${remark}${lines.join('')}`];
 }

@@ -35,6 +35,8 @@ export const readTreeOutcome = objectSchema({
   paths: listOf(all, text),
   /** The directory in the node's root that has what was discarded. */
   keptIn: optional(text),
+  /** The paths that can be reverted only after the node has booted its new image. */
+  postponed: optional(listOf(all, text)),
   /** Why nothing was done. */
   refusal: optional(text),
   hint: optional(text),

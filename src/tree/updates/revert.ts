@@ -12,6 +12,7 @@ import type { PrivateStore } from '../private/private-store.ts';
 import { baseAt, isAtOrBelow, objectOf, type Root, realPath } from '../private/root.ts';
 import { type Origin, permissionKeys } from '../private/rows.ts';
 import { copyOf } from '../private/snapshot.ts';
+import type { ObjectId } from '../tree.ts';
 import { compareWithBase, type TreeConflict } from './conflicts.ts';
 import { changeTreeIf, type Draft } from './draft.ts';
 import { changedPackages, type Packages } from './packages.ts';
@@ -118,40 +119,49 @@ function* chosenConflicts(root: Root, { next, history, isChosen }: ConflictChoic
   return (yield* compareWithBase(adapted)).conflicts.filter((conflict) => isChosen(conflict, adapted));
 }
 
+export interface Reverted extends Restored {
+  /** The directories whose conflict remains, because they take an owner only from the image that the node has booted. */
+  readonly postponed?: readonly string[];
+}
+
 /** Reverts only what is in conflict. Of a directory whose owner is, the contents stay. */
-export async function revertConflicts(store: PrivateStore, choice: ConflictChoice, nowMs: number): Promise<Restored> {
+export async function revertConflicts(store: PrivateStore, choice: ConflictChoice, nowMs: number): Promise<Reverted> {
   const restored = await changeTreeIf(store, nowMs, function* (root) {
     const conflicts = yield* chosenConflicts(root, choice);
-    return conflicts.length === 0 ? undefined : (draft: Draft) => revertingConflicts(draft, conflicts);
+    return conflicts.length === 0 ? undefined : (draft: Draft) => revertingConflicts(draft, conflicts, choice.next);
   });
   return restored ?? nothing;
 }
 
-function* revertingConflicts(draft: Draft, conflicts: readonly TreeConflict[]): Steps<Restored> {
+function* revertingConflicts(draft: Draft, conflicts: readonly TreeConflict[], next: Base): Steps<Reverted> {
   const ofPermissions = conflicts.flatMap(({ node, parts }) => (node === 'owner' || node === 'mode' ? parts : []));
   const inPlace = new Set(ofPermissions.filter(({ edit }) => isInPlace(edit)).map(({ edit }) => edit.path));
   const hidden = new Map(ofPermissions.filter(({ edit }) => !isInPlace(edit)).map(({ edit, now }) => [edit.path, now]));
+  // The next image may give its accounts other ids, and the boot would translate an owner of that image once more.
+  const isBooted = next.version === draft.base.version;
   const replaced = new Set<string>();
   for (const edit of yield* findEdits(draft, ({ path }) => hidden.has(path))) {
     const now = hidden.get(edit.path);
-    if (now !== undefined && takePermissions(draft, edit, now)) replaced.add(edit.path);
+    const own = edit.id === undefined ? undefined : objectOf(draft, edit.id);
+    if (now === undefined || !isDirectoryDigest(now.digest) || own?.kind !== 'directory') continue;
+    replaced.add(edit.path);
+    if (isBooted) takePermissions(draft, own.id, edit, now);
   }
   const tops = conflicts
     .map(({ path }) => path.replace(/^\/$/, ''))
     .filter((path) => !inPlace.has(path) && !replaced.has(path));
   const { paths, keptIn } = yield* reverting(draft, tops, inPlace);
-  return { paths: [...paths, ...replaced].sort(), keptIn };
+  if (isBooted || replaced.size === 0) return { paths: [...paths, ...replaced].sort(), keptIn };
+  return { paths, keptIn, postponed: [...replaced].sort() };
 }
 
-/** Copies owner and mode from a directory of the base to the one that hides it. Returns false for any other edit. */
-function takePermissions(draft: Draft, { id, directory, name }: Edit, now: Origin): boolean {
-  if (id === undefined || !isDirectoryDigest(now.digest) || objectOf(draft, id)?.kind !== 'directory') return false;
+/** Copies owner and mode from a directory of the base to the one that hides it. */
+function takePermissions(draft: Draft, id: ObjectId, { directory, name }: Edit, now: Origin): void {
   const own = draft.object(id);
   const { mode = own.mode, uid = own.uid, gid = own.gid } = now;
   const wanted = { mode, uid, gid };
   draft.put({ ...own, ...wanted, overrides: overridesAfter(own, wanted, draft.base.object(id)) });
   draft.state.names.get(directory)?.setOrigin(name, now);
-  return true;
 }
 
 /** Accepts the node's versions, until the base changes them again. Returns the paths of the conflicts. */

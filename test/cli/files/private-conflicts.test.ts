@@ -22,10 +22,11 @@ import { runCommand } from '../../support/run-command.ts';
 let directory: string;
 const farm = (...words: string[]) => runCommand(privateCommand(), directory, ['private', ...words]);
 const status = (version: string) => `Package: libssl3\nStatus: install ok installed\nVersion: ${version}\n`;
-const publish = (text: string) =>
+const publish = (text: string, modeOfDb = 0o755) =>
   makeImage(join(directory, 'images'), {
     name: 'debian-13',
     files: { 'etc/motd': `${text}\n`, 'var/lib/dpkg/status': status(text), 'var/log/boot': text },
+    directories: { db: modeOfDb },
     built: Date.now(),
   });
 
@@ -108,6 +109,20 @@ it('revert and keep end them without a server, and a second run changes nothing'
   const versions = async (tree: Tree) => [await read(tree, '/etc/motd'), await read(tree, `${n1.keptIn}/etc/motd`)];
   expect(await boot('n1', versions)).toEqual(['3\n', 'mine\x1b[2J\n']);
   expect(await boot('n2', (tree) => read(tree, '/etc/motd'))).toBe('mine\x1b[2J\n');
+});
+
+it('names a directory that can be reverted only after the boot', async () => {
+  await boot('n2', async (tree) => {
+    await tree.removeDirectory(tree.root, 'db');
+    await tree.create(tree.root, 'db', { kind: 'directory' }, { mode: 0o755, uid: 0, gid: 0 });
+  });
+  await publish('3', 0o700);
+  const revert = async () => (await farm('revert', 'n2', '/db', '--conflicts')).stdout;
+  expect(await revert()).toBe(
+    'n2: left 1 path in conflict; repeat the command after the node has booted the new image\n  /db\n',
+  );
+  await boot('n2', (tree) => read(tree, '/etc/motd'));
+  expect(await revert()).toBe('n2: reverted 1 path\n  /db\n');
 });
 
 it('a server reverts on a running node, and on one that is off', async () => {

@@ -153,29 +153,43 @@ describe('under a running node', () => {
     expect([paths, node.id('/net/data')]).toEqual([['/net/notes', '/other'], id]);
   });
 
-  it.each([
-    ['made anew', 'before'],
-    ['made anew', 'after'],
-    ['renamed there', 'before'],
-    ['renamed there', 'after'],
-  ])("a directory that was %s takes the image's new owner %s the boot, and keeps its files", async (how, when) => {
-    const layoutWith = (uid: number) => ({ '/db': { uid, mode: 0o750 }, '/other': {} });
-    node = await TestNode.booted(layoutWith(100));
+  it.each(['made anew', 'renamed there'])(
+    "a directory that was %s takes the booted image's new owner, and keeps its files",
+    async (how) => {
+      const layoutWith = (uid: number) => ({ '/db': { uid, mode: 0o750 }, '/other': {} });
+      node = await TestNode.booted(layoutWith(100));
+      await node.remove('/db');
+      await (how === 'made anew' ? node.mkdir('/db') : node.rename('/other', '/db'));
+      await node.write('/db/data', 'data');
+      const next = imageOf(layoutWith(101));
+      expect(await node.revertConflicts('', next)).toEqual({ paths: [], keptIn: undefined, postponed: ['/db'] });
+      await node.boot(next);
+      expect(node.conflicts(next)).toEqual(['/db owner changed']);
+      expect(await node.revertConflicts('', next)).toEqual({ paths: ['/db'], keptIn: undefined });
+      await node.boot(next);
+      await node.open();
+      expect(node.conflicts()).toEqual([]);
+      expect(Object.fromEntries(await node.items())).toMatchObject({
+        '/db': { uid: 101, mode: 0o750 },
+        '/db/data': { text: 'data' },
+      });
+      expect(node.conflicts(imageOf(layoutWith(100)))).toEqual(['/db owner changed']);
+    },
+  );
+
+  it('a replaced directory stays with its account when it is reverted before a boot that renumbers it', async () => {
+    const accounts = (...names: string[]) =>
+      names.map((name, index) => `${name}:x:${100 + index}:0::/:/bin/false\n`).join('');
+    node = await TestNode.booted({ '/etc/passwd': accounts('db', 'web'), '/db': { uid: 100, mode: 0o750 } });
     await node.remove('/db');
-    await (how === 'made anew' ? node.mkdir('/db') : node.rename('/other', '/db'));
-    await node.write('/db/data', 'data');
-    const next = imageOf(layoutWith(101));
-    if (when === 'after') await node.boot(next);
-    expect(node.conflicts(next)).toEqual(['/db owner changed']);
-    expect(await node.revertConflicts('', next)).toEqual({ paths: ['/db'], keptIn: undefined });
+    await node.mkdir('/db', { uid: 100, mode: 0o755 });
+    const next = imageOf({ '/etc/passwd': accounts('new', 'db', 'web'), '/db': { uid: 101, mode: 0o700 } });
+    await node.revertConflicts('', next);
+    expect((await node.items()).get('/db')).toMatchObject({ uid: 100, mode: 0o755 });
     await node.boot(next);
-    await node.open();
-    expect(node.conflicts()).toEqual([]);
-    expect(Object.fromEntries(await node.items())).toMatchObject({
-      '/db': { uid: 101, mode: 0o750 },
-      '/db/data': { text: 'data' },
-    });
-    expect(node.conflicts(imageOf(layoutWith(100)))).toEqual(['/db owner changed']);
+    expect(node.conflicts()).toEqual(['/db mode changed']);
+    await node.revertConflicts();
+    expect((await node.items()).get('/db')).toMatchObject({ uid: 101, mode: 0o700 });
   });
 
   it("a directory in place of a file is set aside when the file's new mode is taken", async () => {
