@@ -10,7 +10,14 @@ import { afterAll, expect, it } from 'vitest';
 
 const top = mkdtempSync(join(tmpdir(), 'farm-init-'));
 afterAll(() => rmSync(top, { recursive: true }));
-writeFileSync(join(top, 'systemctl'), '#!/bin/sh\n[ "$*" = "is-active --quiet $RUNNING" ]\n', { mode: 0o755 });
+const systemctl = /* sh */ `#!/bin/sh
+case $1 in
+  is-active) [ "$*" = "is-active --quiet $RUNNING" ] ;;
+  is-system-running) echo "$SYSTEM" ;;
+  *) [ -n "$SYSTEM" ] ;;
+esac
+`;
+writeFileSync(join(top, 'systemctl'), systemctl, { mode: 0o755 });
 const aptGet = /* sh */ `#!/bin/sh
 echo "apt-get got: $*"
 [ -z "$APT_STATUS" ] || exit "$APT_STATUS"
@@ -102,6 +109,23 @@ it('goes on with the setup of a farm without nodes, when it is repeated', async 
   expect(after).toBe('status 0; farms: room; files: farm-eth1; addresses: eth0 192.168.1.2/24 eth1 10.11.0.1/24');
 });
 
+it('does not ask again about a key that was set by hand', async () => {
+  const edit = `; sed -i 's/^    range: .*/&\\n    internet: false/' /srv/room/farm.yaml`;
+  const { screen, after } = await init('', `</dev/null ${edit}${again}`, 'y\r', '\r', '\r', '\r');
+  expect(screen).not.toContain('reach the internet');
+  expect(after).toBe(`status 0; farms: room; ${untouched}`);
+});
+
+it('keeps the user and the sockets of an installed service', async () => {
+  const units = '/etc/systemd/system';
+  const change = `mount -t tmpfs none ${units}; ip address add 10.11.0.1/24 dev eth1; export SYSTEM=running`;
+  const first = `</dev/null; chown -R nobody: /srv/room; "$FARM" -C /srv/room unit --sockets --user nobody --out ${units}`;
+  const shown = `; grep -e ^User= -e ^Sockets= ${units}/farm.service`;
+  const { screen } = await init(change, `${first}${again}${shown}`, 'y\r', '\r', '\r', 'y\r', '\r');
+  expect(screen).toContain('started, now and at every boot: farm.socket');
+  expect(screen).toMatch(/^Sockets=.*\nUser=nobody$/m);
+});
+
 it.each([
   ['the answer is no', '', ['\r']],
   ['the answer is Ctrl-D', '', ['\x04']],
@@ -115,6 +139,7 @@ it.each([
 it.each([
   ['--interface eht1', 'warning: this machine has no interface eht1; it has eth0, eth1\n'],
   ['--address 192.168.1.5/24', 'warning: eth0 has 192.168.1.2/24, in the same network as eth1'],
+  ['--address 192.168.1.2/24', 'warning: eth0 has 192.168.1.2/24, in the same network as eth1'],
 ])('warns of %s', async (options, warning) => {
   expect((await init('', `${options} </dev/null`)).screen).toContain(warning);
 });

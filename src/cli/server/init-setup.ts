@@ -10,6 +10,7 @@ import { assignedAddresses, type LocalInterface } from '../../farm/edit/init-far
 import { missingServerPackages } from '../../farm/explain/doctor-programs.ts';
 import { localNics } from '../../farm/host/local-nics.ts';
 import { setPersistentAddress, temporaryAddressCommands } from '../../farm/host/persistent-address.ts';
+import { installedOptions } from '../../farm/systemd/unit-install.ts';
 import type { Feature } from '../../feature.ts';
 import { failureText } from '../failure-text.ts';
 import { installService } from './unit.ts';
@@ -57,7 +58,10 @@ export async function setUpServer(
   const findInterface = (): LocalInterface | undefined => localNics(name).find((each) => each.name === name);
   const isSet = (): boolean => findInterface()?.addresses.some((each) => each.address === address.address) === true;
   const install = missingPackages.length === 0 ? '' : `${installCommand(...missingPackages)} && `;
-  const service = `${install}farm unit --install`;
+  // A service that was installed without root's rights must not gain them.
+  const options = installedOptions(farm.directory);
+  const flags = `${options.sockets === true ? ' --sockets' : ''}${options.user === undefined ? '' : ` --user ${options.user}`}`;
+  const service = `${install}farm unit --install${flags}`;
   const found = findInterface();
   if (!isSet()) {
     // An interface with another address is in use, possibly by a login session.
@@ -87,7 +91,7 @@ export async function setUpServer(
   const isServed =
     install === '' &&
     (await confirm('Start the server, now and at every boot?')) &&
-    (await succeeds(() => installService(farm, features)));
+    (await succeeds(() => installService(farm, features, options)));
   return isServed ? [] : [service];
 }
 

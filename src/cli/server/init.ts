@@ -137,7 +137,7 @@ async function offerChoices(created: Farm): Promise<Farm> {
 }
 
 async function offer({ key, question }: InitSwitch, farm: Farm): Promise<Farm> {
-  // The line may have been removed from the farm.yaml of an earlier run.
+  // The line may have been removed from the farm.yaml of an earlier run, or the key set by hand.
   const text = readFileSync(join(farm.directory, configFile), 'utf8');
   const asked = switchedOn(text, key) === text ? undefined : await question(farm);
   if (asked === undefined) return farm;

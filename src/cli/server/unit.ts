@@ -84,11 +84,15 @@ function writeOrPrint(units: readonly UnitFile[], out: string | undefined): void
 }
 
 /** Does what `farm unit --install` does. */
-export async function installService({ directory }: Farm, features: readonly Feature[]): Promise<void> {
+export async function installService(
+  { directory }: Farm,
+  features: readonly Feature[],
+  options: UnitOptions,
+): Promise<void> {
   const farm = loadFarm(realpathSync(directory));
-  const { units, needless, installRefusal } = await serverUnits(farm, features, {});
+  const { units, needless, installRefusal } = await serverUnits(farm, features, options);
   if (installRefusal !== undefined) throw installRefusal;
-  await install(farm, units, {}, needless);
+  await install(farm, units, options, needless);
 }
 
 /** Returns the units of `farm serve`, of its optional sockets and of the features. Throws `unit.closed`, `unit.user`. */

@@ -143,9 +143,9 @@ export function initSwitches(): readonly InitSwitch[] {
   return featureSettings().flatMap(({ initSwitch }) => initSwitch ?? []);
 }
 
-/** Switches one of `initSwitches` on in the text of a new farm.yaml. */
+/** Switches one of `initSwitches` on in the text of a new farm.yaml, unless that sets the key already. */
 export function switchedOn(text: string, key: string): string {
-  return text.replace(`# ${key}: true`, `${key}: true`);
+  return new RegExp(`^ *${key}:`, 'm').test(text) ? text : text.replace(`# ${key}: true`, `${key}: true`);
 }
 
 function switchLines(place: InitSwitch['place'], indent: string): string {

@@ -4,6 +4,7 @@ import { readdirSync, readFileSync, statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError, systemCode, unlessError } from '../../base/errors.ts';
 import { listDirectory } from '../../base/files/list-directory.ts';
+import { defaultRouteInterfaces } from '../../base/network/default-route.ts';
 import { interfaceAddresses } from '../../base/network/interface-addresses.ts';
 import { run } from '../../base/processes.ts';
 import { imagesDirectory, stateDirectory } from '../config/directory.ts';
@@ -94,6 +95,7 @@ async function probes(farm: Farm, isRoot: boolean): Promise<ReadonlyMap<string, 
 /** Uses sysfs, which also lists NICs without an address. */
 function readNics(): ReadonlyMap<string, ServerNic> {
   const addressesOf = interfaceAddresses();
+  const routed = new Set(defaultRouteInterfaces());
   return new Map(
     readdirSync('/sys/class/net').map((name): [string, ServerNic] => {
       const flags = Number(readFileSync(`/sys/class/net/${name}/flags`, 'utf8'));
@@ -103,6 +105,7 @@ function readNics(): ReadonlyMap<string, ServerNic> {
           up: (flags & 1) === 1, // IFF_UP, netdevice(7)
           carrier: carrier(name),
           addresses: addressesOf(name),
+          hasDefaultRoute: routed.has(name),
         },
       ];
     }),

@@ -19,6 +19,7 @@ export interface ServerNic {
   /** Link state; undefined if unknown. */
   readonly carrier: boolean | undefined;
   readonly addresses: readonly Cidr[];
+  readonly hasDefaultRoute?: boolean;
 }
 
 export interface WantedPort {

@@ -1,6 +1,6 @@
 // Installs, enables and starts units with systemctl(1).
 import { spawnSync } from 'node:child_process';
-import { readFileSync, unlinkSync } from 'node:fs';
+import { readFileSync, realpathSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage, FarmError, hasCode, systemCode, unlessError, unlessGone } from '../../base/errors.ts';
 import { makeDirectory } from '../../base/files/make-directory.ts';
@@ -86,7 +86,15 @@ export function isUnitOf(farm: string, path: string): boolean {
 /** Returns true if systemd starts this farm's server at every boot. */
 export function isServiceEnabled(farm: string): boolean {
   const link = join(unitsDirectory, 'multi-user.target.wants', service);
-  return unlessError(['EACCES'], () => isUnitOf(farm, link)) === true;
+  return unlessError(['EACCES'], () => isUnitOf(realpathSync(farm), link)) === true;
+}
+
+/** Returns the options of `farm unit` with which this farm's service is installed; none if it is not. */
+export function installedOptions(farm: string): { readonly user?: string; readonly sockets?: boolean } {
+  const path = join(unitsDirectory, service);
+  const text = isUnitOf(realpathSync(farm), path) ? readFileSync(path, 'utf8') : '';
+  const [, user] = /^User=(.+)$/m.exec(text) ?? [];
+  return { ...(user !== undefined && { user }), sockets: /^Sockets=/m.test(text) };
 }
 
 function requireSystemd(): void {

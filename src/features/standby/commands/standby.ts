@@ -184,7 +184,7 @@ async function serveHere(command: Command, features: readonly Feature[]): Promis
   const start = async (): Promise<void> => {
     // A former server keeps its user and sockets.
     const units = installedServices(directory);
-    if (!units.includes('farm.service')) return installService(loadFarm(directory), features);
+    if (!units.includes('farm.service')) return installService(loadFarm(directory), features, {});
     for (const verb of ['enable', 'restart'])
       runSystemctl([verb, ...units], 'journalctl -u farm says why; then: farm unit --install');
   };
