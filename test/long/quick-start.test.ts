@@ -17,6 +17,8 @@ const [, firstBlock = ''] =
 const quickStart = documentedCommands(firstBlock);
 /** The longest step is the image build of an emulated server. */
 const stepMs = 4 * 3_600_000;
+/** A command that prints nothing for so long is waiting for an answer. */
+const silenceMs = 900_000;
 let deb = '';
 
 beforeAll(async () => {
@@ -40,8 +42,11 @@ async function type(server: BareServer, command: string, { shown = '', reactions
   const waiting = new Map(reactions);
   const answered = new Set<string>();
   server.type(command);
+  let last = { length: 0, atMs: performance.now() };
   const isDone = (): boolean => {
     const text = screen();
+    if (text.length > last.length) last = { length: text.length, atMs: performance.now() };
+    if (performance.now() - last.atMs > silenceMs) throw new Error(`${command} is silent after:\n${text.slice(-1000)}`);
     const [question] = /.*\[y\/n\] $/i.exec(text) ?? [];
     if (question !== undefined && !answered.has(question)) {
       answered.add(question);

@@ -27,7 +27,8 @@ export interface Place {
 /** The shell's prompt has the status of the last command. */
 export const prompt = /\[status (\d+)\]# $/;
 
-const system = ['systemd-sysv', 'dbus', 'udev', 'kmod', 'ifupdown', 'iproute2', 'login'];
+/** Debian's installer always sets tzdata up, which would otherwise ask for the time zone when Python needs it. */
+const system = ['systemd-sysv', 'dbus', 'udev', 'kmod', 'ifupdown', 'iproute2', 'login', 'tzdata'];
 const withoutLists = ['--customize-hook=find "$1/var/lib/apt/lists" -type f -delete'];
 
 const files = {
