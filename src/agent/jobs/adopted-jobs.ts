@@ -46,7 +46,14 @@ export function serveAdopted(
   if (balancer.adoption !== undefined) adoptions.start(balancer.adoption);
   stopping.addEventListener('abort', () => adoptions.close());
   const launching = {
-    ...{ jobs, adoptions, nodes, place: balancer.place, onStart: report, mustOutliveHome: homeLost === 'restart' },
+    ...{
+      jobs,
+      adoptions,
+      nodes,
+      place: balancer.placeProcess,
+      onStart: report,
+      mustOutliveHome: homeLost === 'restart',
+    },
     capacity: () => ({ home: machine(), others: [...table.members.values()] }),
   };
   const launches = join(runDirectory, 'launches');

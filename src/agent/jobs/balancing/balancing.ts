@@ -171,8 +171,13 @@ export function startBalancer(node: ThisNode, hosting: Hosting, options: Balance
 
   runPeriodically(node, 1000, round, (reason) => node.log('error', 'move.round', { reason }));
 
+  const place = createJobPlacer(node, inputs);
+  // Adopted processes at home are part of the background, whose average lags. Other nodes' loads rise at once.
+  const placeProcess: typeof place = (spec, jobOptions) => place(spec, jobOptions, background.latest);
+
   return {
-    place: createJobPlacer(node, inputs),
+    place,
+    placeProcess,
     send: requested.send,
     verdict,
     adoption,

@@ -13,11 +13,14 @@ import type { BalancerInputs } from './local-node.ts';
 /** Time until a new job shows in its node's gossiped load. Until then its load is added locally. */
 const loadLagMs = 10_000;
 
-/** Returns a function that chooses the node for a new job, among those that its user allows. */
+/**
+ * Returns a function that chooses the node for a new job, among those that its user allows. Its `demand` is the CPU
+ * demand of this node's programs at the moment, which counts if it exceeds their average.
+ */
 export function createJobPlacer(
   { self, now }: Pick<ThisNode, 'self' | 'now'>,
   inputs: BalancerInputs,
-): (spec: Pick<JobSpec, 'id'>, jobOptions: JobOptions) => number {
+): (spec: Pick<JobSpec, 'id'>, jobOptions: JobOptions, demand?: number) => number {
   /** Recently placed jobs. */
   let placed: readonly { readonly job: Job; readonly node: number }[] = [];
 
@@ -26,7 +29,8 @@ export function createJobPlacer(
     return count === 0 ? view : { ...view, load: view.load + (count * 100 * standardSpeed) / (view.cpus * view.speed) };
   };
 
-  return ({ id }, jobOptions) => {
+  return ({ id }, jobOptions, demand = 0) => {
+    const own = inputs.own();
     const here = inputs.jobs();
     placed = placed.filter(({ job }) => now() - job.since < loadLagMs && !here.some((each) => each.id === job.id));
     const starting = placed.filter(({ node }) => node === self).map(({ job }) => job);
@@ -47,7 +51,7 @@ export function createJobPlacer(
       allowed: jobOptions.allowed === undefined ? undefined : new Set(jobOptions.allowed),
     };
     const [node = self] = rankStartNodes(
-      inputs.own(),
+      { ...own, background: Math.max(own.background, demand) },
       [...here, ...starting],
       job,
       inputs.views().map(withPlaced),

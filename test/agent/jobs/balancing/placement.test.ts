@@ -79,3 +79,8 @@ test('a job that never started is forgotten', async () => {
   await timers.pass(10_000);
   expect(counted(jobs(place, 3, 200))).toEqual([1, 1, 1]);
 });
+
+test('programs that have just begun to compute here count before their average has risen', () => {
+  const placed = (demand: number) => node().place(jobSpec(1, 100), defaultJobOptions, demand);
+  expect([placed(0), placed(3)]).toEqual([1, 2]);
+});
