@@ -54,7 +54,7 @@ afterAll(async () => {
 describe('a container image', () => {
   it('is imported with no note but that about firmware', () => {
     expect(importOutput.match(/^note: .*/gm)).toEqual([expect.stringMatching(/^note: no firmware for the drivers /)]);
-    expect(importOutput.match(/^\S.*?(?= +(no|partly) )/gm)).toEqual(['Slurm']);
+    expect(importOutput.match(/^\S.*?(?= {2,}(no|partly) )/gm)).toEqual(['Slurm']);
     expect(importOutput).toMatch(/image container [0-9a-f]{12}, kernel 6\.\S+-amd64/);
   });
 
