@@ -26,7 +26,9 @@ export async function callServer(
 ): Promise<ControlResponse | undefined> {
   const pending = new Promise<ControlResponse>((resolve, reject) => {
     const method = body === undefined ? 'GET' : 'POST';
-    const outgoing = request({ socketPath: controlSocket(farm), path, method, timeout: timeoutMs }, (response) => {
+    // Each request gets its own connection, because the server may close an idle one just as it is used again.
+    const options = { socketPath: controlSocket(farm), path, method, timeout: timeoutMs, agent: false };
+    const outgoing = request(options, (response) => {
       const chunks: Buffer[] = [];
       response.on('data', (chunk: Buffer) => chunks.push(chunk));
       response.on('error', reject);

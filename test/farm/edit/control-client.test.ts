@@ -1,5 +1,6 @@
 // Tests CLI requests to servers that respond, hang, were killed or belong to another user.
 import { chmodSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer as createHttpServer } from 'node:http';
 import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -27,6 +28,19 @@ it('a command reports an unresponsive server', async () => {
   expect(await isServed(farm)).toBe(true);
   await expect(callServer(farm, '/status', 20)).rejects.toMatchObject({ code: 'serve.silent' });
   server.close();
+});
+
+it('a command that was busy reaches a server that has closed its idle connections meanwhile', async () => {
+  const server = createHttpServer((_, response) => response.end('{}'));
+  await new Promise<void>((resolve) => server.listen(socket(), resolve));
+  try {
+    await callServer(farm, '/status', 10_000);
+    await new Promise(setImmediate);
+    server.closeIdleConnections();
+    expect(await callServer(farm, '/status', 10_000)).toEqual({ status: 200, text: '{}' });
+  } finally {
+    server.close();
+  }
 });
 
 it('a command treats a stale socket as no server', async () => {
