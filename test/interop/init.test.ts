@@ -126,6 +126,14 @@ it('keeps the user and the sockets of an installed service', async () => {
   expect(screen).toMatch(/^Sockets=.*\nUser=nobody$/m);
 });
 
+it('leaves a farm whose stopped service doctor finds through a symlink', async () => {
+  const units = '/etc/systemd/system';
+  const change = `mount -t tmpfs none ${units}; mkdir ${units}/multi-user.target.wants; ln -s room /srv/link`;
+  const enable = `"$FARM" -C /srv/room unit --out ${units}; ln -s ../farm.service ${units}/multi-user.target.wants`;
+  const { screen } = await init(change, `</dev/null; ${enable}; "$FARM" -C /srv/link doctor`);
+  expect(screen).toContain('systemctl start farm');
+});
+
 it.each([
   ['the answer is no', '', ['\r']],
   ['the answer is Ctrl-D', '', ['\x04']],
