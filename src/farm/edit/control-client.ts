@@ -14,9 +14,15 @@ export interface ControlResponse {
   readonly text: string;
 }
 
+/** The longest wait for the server to accept a POST, however long its work may take. */
+const acceptTimeoutMs = 60_000;
+
 /**
  * Sends a GET, or a POST of `body`. Returns undefined if no server runs. Throws `FarmError` `serve.silent`,
  * `serve.denied`.
+ *
+ * A body is sent only when the server asks for it (RFC 9110 10.1.1). Otherwise a suspended server would find it in its
+ * socket, and carry out a command that has failed or was interrupted long ago.
  */
 export async function callServer(
   farm: string,
@@ -25,23 +31,29 @@ export async function callServer(
   body?: string,
 ): Promise<ControlResponse | undefined> {
   const pending = new Promise<ControlResponse>((resolve, reject) => {
-    const method = body === undefined ? 'GET' : 'POST';
     // Each request gets its own connection, because the server may close an idle one just as it is used again.
-    const options = { socketPath: controlSocket(farm), path, method, timeout: timeoutMs, agent: false };
-    const outgoing = request(options, (response) => {
+    const options = { socketPath: controlSocket(farm), path, timeout: timeoutMs, agent: false };
+    const post = body !== undefined && {
+      method: 'POST',
+      headers: { expect: '100-continue', 'content-length': Buffer.byteLength(body) },
+      timeout: Math.min(timeoutMs, acceptTimeoutMs),
+    };
+    const outgoing = request({ ...options, ...post }, (response) => {
       const chunks: Buffer[] = [];
       response.on('data', (chunk: Buffer) => chunks.push(chunk));
       response.on('error', reject);
       response.on('end', () => resolve({ status: response.statusCode ?? 0, text: Buffer.concat(chunks).toString() }));
     });
-    const silent = new FarmError(
-      'serve.silent',
-      'farm serve runs, but does not answer',
-      'if it was stopped with Ctrl-Z, resume it with fg, or restart it',
+    let hint = 'if it was stopped with Ctrl-Z, resume it with fg, or restart it';
+    outgoing.on('continue', () => {
+      hint = 'it has the request and may still carry it out, so check the result before you repeat the command';
+      outgoing.setTimeout(timeoutMs).end(body);
+    });
+    outgoing.on('timeout', () =>
+      outgoing.destroy(new FarmError('serve.silent', 'farm serve runs, but does not answer', hint)),
     );
-    outgoing.on('timeout', () => outgoing.destroy(silent));
     outgoing.on('error', reject);
-    outgoing.end(body);
+    if (body === undefined) outgoing.end();
   });
   return pending.catch((error: unknown) => rethrowUnlessAbsent(farm, error));
 }

@@ -1,9 +1,11 @@
 // Tests CLI requests to servers that respond, hang, were killed or belong to another user.
+import { once } from 'node:events';
 import { chmodSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer as createHttpServer } from 'node:http';
 import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { callServer, isServed } from '../../../src/farm/edit/control-client.ts';
 import { asOrdinaryUser } from '../../support/as-ordinary-user.ts';
@@ -27,6 +29,27 @@ it('a command reports an unresponsive server', async () => {
   const server = await stopped();
   expect(await isServed(farm)).toBe(true);
   await expect(callServer(farm, '/status', 20)).rejects.toMatchObject({ code: 'serve.silent' });
+  server.close();
+});
+
+it('a command that has given up leaves a suspended server nothing to carry out', async () => {
+  const server = await stopped();
+  const connected = once(server, 'connection');
+  await expect(callServer(farm, '/actions', 20, 'reinstall')).rejects.toMatchObject({ code: 'serve.silent' });
+  const [connection] = await connected;
+  expect(await text(connection)).toMatch(/^POST \/actions .*\r\ncontent-length: 9\r\n.*\r\n\r\n$/s);
+  server.close();
+});
+
+it('a command says that a server which has its request may still carry it out', async () => {
+  const bodies: string[] = [];
+  const server = createHttpServer(async (request) => bodies.push(await text(request)));
+  await once(server.listen(socket()), 'listening');
+  await expect(callServer(farm, '/actions', 2000, 'réinstall')).rejects.toMatchObject({
+    code: 'serve.silent',
+    hint: expect.stringContaining('may still carry it out'),
+  });
+  expect(bodies).toEqual(['réinstall']);
   server.close();
 });
 
