@@ -134,6 +134,15 @@ it('leaves a farm whose stopped service doctor finds through a symlink', async (
   expect(screen).toContain('systemctl start farm');
 });
 
+it('does not restart a service whose user no longer owns the farm', async () => {
+  const units = '/etc/systemd/system';
+  const change = `mount -t tmpfs none ${units}; ip address add 10.11.0.1/24 dev eth1; export SYSTEM=running`;
+  const first = `</dev/null; "$FARM" -C /srv/room unit --user nobody --out ${units}`;
+  const { screen } = await init(change, `${first}${again}`, 'y\r', '\r', '\r', 'y\r', '\r');
+  expect(screen).toContain('/srv/room does not belong to nobody');
+  expect(screen).not.toContain('started, now and at every boot');
+});
+
 it.each([
   ['the answer is no', '', ['\r']],
   ['the answer is Ctrl-D', '', ['\x04']],

@@ -90,7 +90,7 @@ export async function installService(
   options: UnitOptions,
 ): Promise<void> {
   const farm = loadFarm(realpathSync(directory));
-  const { units, needless, installRefusal } = await serverUnits(farm, features, options);
+  const { units, needless, installRefusal } = await serverUnits(farm, features, { ...options, install: true });
   if (installRefusal !== undefined) throw installRefusal;
   await install(farm, units, options, needless);
 }
