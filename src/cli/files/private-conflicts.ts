@@ -5,6 +5,7 @@ import { systemClock } from '../../base/clock.ts';
 import { errorMessage, FarmError } from '../../base/errors.ts';
 import { silentLog } from '../../base/log.ts';
 import { printable } from '../../base/printable.ts';
+import { privateDirectory } from '../../farm/config/directory.ts';
 import type { Node } from '../../farm/config/farm.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
 import { type Conflict, conflictsInRoot } from '../../farm/conflicts/tree-conflicts.ts';
@@ -23,6 +24,7 @@ import {
 } from '../../farm/roots/end-conflicts.ts';
 import { runOnServerOrLocally } from '../../farm/roots/server-lock.ts';
 import { selectNodes } from '../../farm/select-nodes.ts';
+import { lastVersion } from '../../tree/private/read-private.ts';
 import { nodeWords } from '../conflicts-text.ts';
 import { type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
 import { farmDirectory } from '../options.ts';
@@ -160,10 +162,12 @@ async function endConflicts(
       `for example: farm private ${action} n1 /etc/motd, or: farm private ${action} all --conflicts`,
     );
   const results: NodeOutcome[] = [];
+  const outdated: string[] = [];
   for (const node of selectNodes(context.farm, names, options.exclude)) {
     const request = { node: node.name, action, paths: paths.length === 0 ? ['/'] : paths, onlyConflicts };
     const outcome = await withRefusal(() => submit(context, request));
     const { refusal, hint, paths: changed, keptIn, postponed } = outcome;
+    if (action === 'revert' && changed.length > 0 && hasBootedOldImage(context, node)) outdated.push(node.name);
     if (refusal !== undefined) reportFailure(node, refusal, hint);
     else
       results.push({
@@ -174,6 +178,12 @@ async function endConflicts(
       });
   }
   report(options, results, () => outcomesText(action, results));
+  if (outdated.length > 0)
+    process.stderr.write(`note: ${foldNames(outdated)}: the new image's files take effect at the next boot\n`);
+}
+
+function hasBootedOldImage({ farm, images }: TreeContext, { name, profile }: Node): boolean {
+  return lastVersion(privateDirectory(farm.directory, name)) !== images.current(profile.image);
 }
 
 async function submit(context: TreeContext, request: TreeRequest): Promise<TreeOutcome> {

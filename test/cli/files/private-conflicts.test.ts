@@ -111,6 +111,13 @@ it('revert and keep end them without a server, and a second run changes nothing'
   expect(await boot('n2', (tree) => read(tree, '/etc/motd'))).toBe('mine\x1b[2J\n');
 });
 
+it('says which nodes get the update only at their next boot', async () => {
+  await boot('n2', (tree) => read(tree, '/etc/motd'));
+  expect((await farm('revert', 'all', '--conflicts')).stderr).toBe(
+    "note: n1: the new image's files take effect at the next boot\n",
+  );
+});
+
 it('names a directory that can be reverted only after the boot', async () => {
   await boot('n2', async (tree) => {
     await tree.removeDirectory(tree.root, 'db');
