@@ -5,7 +5,8 @@ import { once } from 'node:events';
 import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createInterface, type Interface } from 'node:readline';
+import { createInterface } from 'node:readline';
+import type { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 
@@ -19,21 +20,20 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(directory, { recursive: true }));
 
-async function next(lines: Interface): Promise<string> {
-  const [line]: string[] = await once(lines, 'line');
-  return line ?? '';
-}
+const linesOf = (input: Readable) => createInterface({ input })[Symbol.asyncIterator]();
+const next = async (lines: AsyncIterator<string>): Promise<string> => (await lines.next()).value ?? '';
 
 it('prints changes until stopped', async () => {
   const watch = spawn(command, ['-C', directory, 'status', '--watch', '--json'], { stdio: ['ignore', 'pipe', 'pipe'] });
   const ended = once(watch, 'exit');
   try {
-    const [lines, troubles] = [createInterface({ input: watch.stdout }), createInterface({ input: watch.stderr })];
+    const [lines, troubles] = [linesOf(watch.stdout), linesOf(watch.stderr)];
     expect(JSON.parse(await next(lines))).toEqual({
       time: expect.stringMatching(/^\d{4}-.*Z$/),
       node: 'n1',
       stage: 'off',
     });
+    expect(await next(troubles)).toMatch(/^\d{4}-.*Z {2}farm serve is not running$/);
     const config = join(directory, 'farm.yaml');
     const right = readFileSync(config, 'utf8');
     appendFileSync(config, 'nonsense: [\n');
@@ -43,6 +43,9 @@ it('prints changes until stopped', async () => {
     expect(JSON.parse(await next(lines))).toMatchObject({ node: 'n2', stage: 'off' });
     watch.kill('SIGINT');
     expect(await ended).toEqual([0, null]);
+    const rest: string[] = [];
+    for await (const line of troubles) rest.push(line);
+    expect(rest.at(-1)).toMatch(/Z {2}the status is available again$/);
   } finally {
     watch.kill('SIGKILL');
   }

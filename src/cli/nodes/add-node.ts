@@ -92,7 +92,9 @@ async function discover(
   const since = Date.now();
   await unknownMachines(directory);
   process.stderr.write(
-    `waiting for ${count} machines: switch them on one after the other, in the order of their names\n`,
+    count === 1
+      ? 'waiting for 1 machine: switch it on\n'
+      : `waiting for ${count} machines: switch them on one after the other, in the order of their names\n`,
   );
   process.stderr.write(
     'if a machine boots from the network and does not appear here, press Ctrl-C and run: farm doctor\n',

@@ -35,6 +35,9 @@ export async function watchStatus({ ask, text, json }: StatusWatch): Promise<voi
     }
     const printChanges = (before: FarmStatus | undefined): void => {
       const time = new Date().toISOString();
+      if (status.serving !== (before?.serving ?? true))
+        printProblem(status.serving ? 'farm serve is running again' : 'farm serve is not running');
+      else if (lastError !== undefined) printProblem('the status is available again');
       for (const change of statusChanges(before, status)) {
         stdout.write(
           json ? `${JSON.stringify({ time, ...change })}\n` : `${time.slice(0, 19)}Z  ${changeText(change)}\n`,
@@ -55,12 +58,12 @@ export async function watchStatus({ ask, text, json }: StatusWatch): Promise<voi
         .then((fresh) => {
           const before = status;
           status = fresh;
-          lastError = undefined;
           if (full === undefined) printChanges(before);
+          lastError = undefined;
         })
         .catch((error: unknown) => {
           const message = errorMessage(error);
-          if (full === undefined && message !== lastError) process.stderr.write(`${message}\n`);
+          if (full === undefined && message !== lastError) printProblem(message);
           lastError = message;
         })
         .finally(() => {
@@ -72,6 +75,11 @@ export async function watchStatus({ ask, text, json }: StatusWatch): Promise<voi
     if (full === undefined) printChanges(undefined);
     else draw();
   });
+}
+
+/** Uses stderr, so that stdout has only the changes of nodes. */
+function printProblem(message: string): void {
+  process.stderr.write(`${new Date().toISOString().slice(0, 19)}Z  ${message}\n`);
 }
 
 function isQuitKey(key: string): boolean {
