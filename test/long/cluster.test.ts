@@ -39,7 +39,9 @@ beforeAll(async () => {
   for (const [index, name] of ['n1', 'n2', 'n3'].entries())
     await on(name, `systemctl stop farm-agent; ${settings(index + 1)}; sync`);
   const reload = 'until [ -e /etc/systemd/system/farm-lend.socket ]; do sleep 1; done; systemctl daemon-reload';
-  await Promise.all(lab.machines.map((name) => on(name, reload)));
+  // This unit is part of a boot. It executes systemd again, which disconnects any systemctl that waits.
+  const init = 'systemctl start --no-block farm-swap-init; until systemctl is-active farm-swap-init; do sleep 1; done';
+  await Promise.all(lab.machines.map((name) => on(name, `${reload}; ${init}`)));
   for (const name of ['n1', 'n2']) await on(name, 'systemctl start farm-agent');
 });
 
