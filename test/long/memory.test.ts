@@ -114,7 +114,7 @@ describe('with small peers', { timeout: longMs }, () => {
   it('a lender whose user needs the memory gets it back', async () => {
     const lender = await leavesLender((node) => MemoryChecker.of(lab, node).fill(340));
     expect(await MemoryChecker.of(lab, lender).check()).toBe(checkedOutput);
-    expect(await agentLog()).toContain('recalled');
+    expect(await agentLog(), await n1('dmesg | grep -E "nbd|raid" | tail -n 20')).toContain('recalled');
   });
 
   it('a lender that shuts down gives the pages back first', async () => {

@@ -75,7 +75,9 @@ export class Borrower {
       availableBytes: parseMemory(readFileSync('/proc/meminfo', 'latin1')).free,
     };
     const drops = replicasToDrop(situation).filter(({ area }) => this.isDue(area.name));
-    for (const { area, index } of drops) await this.attempt([area.name], () => dropReplica(area.name, index));
+    for (const { area, index } of drops)
+      if (await this.attempt([area.name], () => dropReplica(area.name, index)))
+        log('warn', 'swap.dropped', { area: area.name, lender: area.replicas[index]?.lender });
     if (drops.length > 0) return;
     const returns = areasToReturn(situation).filter(({ area }) => this.isDue(area.name));
     // An area with pages needs its replacement first.
