@@ -4,6 +4,7 @@ import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { standardSpeed } from '../../src/cluster/load.ts';
 import type { Lab } from '../../src/lab/lab.ts';
 import { farm, onConsole, waitForNodes } from '../support/farm-under-test.ts';
 import { checkedOutput, MemoryChecker, waitForSwap } from '../support/memory-nodes.ts';
@@ -68,6 +69,8 @@ describe('nodes without a map', () => {
 
 describe('a load', () => {
   it("is the same in mosmon, every node's /hpc and farm status", async () => {
+    // At this speed, one busy program is a load of 100.
+    await Promise.all(lab.machines.map((name) => on(name, `mosctl setspeed ${standardSpeed}`)));
     await on('n1', "for i in 1 2 3; do awk 'BEGIN { while (1) i++ }' & echo $! >> /run/loops; done");
     const ownLoad = 'cat /hpc/nodes/1/load';
     await pollUntil('n1', `[ $(${ownLoad}) -gt 200 ] && echo loaded`, /loaded/, 60);
