@@ -30,7 +30,8 @@ profiles:
     console_login: true
     kernel_args: ${JSON.stringify([...kernelArgs.split(' '), 'farm.pack_always'])}
     shared: [/home]
-    openmosix: { adopt: users }
+    # Emulated PCs that share the host's CPUs measure speeds that differ severalfold, and the balancer follows them.
+    openmosix: { adopt: users, speed: 3000 }
   secure: { inherit: default, root: ram, loader: shim }
 nodes:
   n1: { id: 1, mac: "52:54:00:00:01:01", ip: 10.11.0.11 }
