@@ -11,7 +11,7 @@ import { loadParts } from '../../farm/config/features.ts';
 import { socketUnits } from '../../farm/systemd/socket-units.ts';
 import { type ServiceUnits, serviceUnits } from '../../farm/systemd/unit.ts';
 import type { UnitFile } from '../../farm/systemd/unit-file.ts';
-import { installUnits, isUnitOf, unitsDirectory } from '../../farm/systemd/unit-install.ts';
+import { installUnits, leftoverUnits, unitsDirectory } from '../../farm/systemd/unit-install.ts';
 import type { Feature } from '../../feature.ts';
 import { farmDirectory } from '../options.ts';
 import { farmCommandLine } from '../package.ts';
@@ -65,12 +65,10 @@ export async function deliverUnits(
   writeOrPrint(units, out);
   if (out === undefined) return;
   printWarnings(
-    needless
-      .filter((name) => isUnitOf(farm.directory, join(out, name)))
-      .map((name) => ({
-        message: `this farm no longer needs ${join(out, name)}`,
-        hint: `remove it; where it is installed, first run: systemctl disable --now ${name}`,
-      })),
+    leftoverUnits(farm.directory, units, out, needless).map((name) => ({
+      message: `this farm no longer needs ${join(out, name)}`,
+      hint: `remove it; where it is installed, first run: systemctl disable --now ${name}`,
+    })),
   );
 }
 

@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync, realpathSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage, FarmError, hasCode, systemCode, unlessError, unlessGone } from '../../base/errors.ts';
+import { listDirectory } from '../../base/files/list-directory.ts';
 import { makeDirectory } from '../../base/files/make-directory.ts';
 import { replaceFile } from '../../base/files/replace-file.ts';
 import { isServed } from '../edit/control-client.ts';
@@ -19,14 +20,14 @@ const optional: readonly string[] = ['farm-portmap.socket', 'farm-ntp.socket'];
 export interface Installed {
   readonly paths: readonly string[];
   readonly started: readonly string[];
-  /** The paths of needless units. */
+  /** The paths of leftover units. */
   readonly removed: readonly string[];
   /** Optional sockets that failed to start, with systemctl's message. */
   readonly without: readonly { readonly name: string; readonly why: string }[];
 }
 
 /**
- * Installs the farm's units into `directory`, and removes its `needless` ones. Throws `unit.*`; only `unit.failed`
+ * Installs the farm's units into `directory`, and removes its leftover ones. Throws `unit.*`; only `unit.failed`
  * leaves changes behind.
  */
 export async function installUnits(
@@ -40,17 +41,15 @@ export async function installUnits(
   for (const name of names) refuseForeign(join(directory, name), farm);
   if (names.includes(service)) await refuseOtherServer(farm);
   const paths = write(units, directory);
-  const removed = needless
-    .filter((name) => isUnitOf(farm, join(directory, name)))
-    .map((name) => {
-      const path = join(directory, name);
-      runSystemctl(
-        ['disable', '--now', name],
-        `this farm no longer needs it; stop it, remove ${path}, and run this again`,
-      );
-      unlinkSync(path);
-      return path;
-    });
+  const removed = leftoverUnits(farm, units, directory, needless).map((name) => {
+    const path = join(directory, name);
+    runSystemctl(
+      ['disable', '--now', name],
+      `this farm no longer needs it; stop it, remove ${path}, and run this again`,
+    );
+    unlinkSync(path);
+    return path;
+  });
   // Timer-activated services are not started directly. Sockets start first, since systemd refuses them once their
   // service is running.
   const timers = names.filter((name) => name.endsWith('.timer'));
@@ -75,6 +74,23 @@ export async function installUnits(
       );
   }
   return { paths, removed, started: wanted.filter((name) => !without.some((each) => each.name === name)), without };
+}
+
+/**
+ * Returns the names in `directory` that `units` make obsolete: the farm's `needless` units, and the sockets that its
+ * service no longer takes. Such a socket would keep its port, and start a server that was stopped.
+ */
+export function leftoverUnits(
+  farm: string,
+  units: readonly UnitFile[],
+  directory: string,
+  needless: readonly string[],
+): readonly string[] {
+  const names = units.map(({ name }) => name);
+  const sockets = (names.includes(service) ? listDirectory(directory) : [])
+    .filter((name) => /^farm(?:-.+)?\.socket$/.test(name) && !names.includes(name))
+    .filter((name) => unlessGone(() => readFileSync(join(directory, name), 'utf8'))?.startsWith(madeBy));
+  return [...needless.filter((name) => isUnitOf(farm, join(directory, name))), ...sockets];
 }
 
 /** Returns true if `farm unit` has made this file for this farm. */

@@ -6,6 +6,7 @@ import {
   existsSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
   realpathSync,
   rmSync,
@@ -136,6 +137,32 @@ describe.each([
       expect(readFileSync(path(), 'utf8')).toBe(other);
     }
     expect(orders().join()).not.toContain(name);
+  });
+});
+
+describe('a socket unit that the service no longer takes', () => {
+  const sockets = (): readonly string[] => readdirSync(units()).filter((name) => name.endsWith('.socket'));
+  const withSockets = () =>
+    installUnits(top, [{ name: 'farm.service', text: '# Made by: farm unit' }, ...socketUnits(loadFarm(top))], units());
+  beforeEach(withSockets);
+
+  it('is removed after its network is renamed', async () => {
+    const config = join(top, 'farm.yaml');
+    writeFileSync(config, readFileSync(config, 'utf8').replace('main:', 'room:'));
+    expect((await withSockets()).removed).toEqual([join(units(), 'farm-dhcp-main.socket')]);
+    expect(sockets()).toEqual(['farm-dhcp-room.socket', 'farm-ntp.socket', 'farm-portmap.socket', 'farm.socket']);
+  });
+
+  it('is removed by an installation without --sockets, unless it is hand-written', async () => {
+    writeFileSync(join(units(), 'farm-own.socket'), '[Socket]\n');
+    expect((await install()).status).toBe(0);
+    expect(sockets()).toEqual(['farm-own.socket']);
+    expect(orders()).toContain('disable --now farm.socket');
+  });
+
+  it('is not looked for by the installation of another unit', async () => {
+    expect((await install('--backup')).status).toBe(0);
+    expect(sockets()).toHaveLength(4);
   });
 });
 
