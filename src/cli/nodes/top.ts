@@ -12,13 +12,18 @@ export function topCommand(): Command {
     .description('monitor node load interactively (h for help)')
     .action(async (_options: unknown, command: Command) => {
       const directory = farmDirectory(command);
-      const nodes = async () =>
-        (await fetchStatus(directory)).nodes.map((node) => monitorNode(node.id, node.cluster, isReporting(node)));
+      let isServing = true;
+      const nodes = async () => {
+        const status = await fetchStatus(directory);
+        isServing = status.serving;
+        return status.nodes.map((node) => monitorNode(node.id, node.cluster, isReporting(node)));
+      };
       await watch({
         view: { ...defaultMonitorView, dead: true, totals: true },
         nodes,
         input: process.stdin,
         output: process.stdout,
       });
+      if (!isServing) process.stderr.write('farm serve is not running, so no node can report\n');
     });
 }
