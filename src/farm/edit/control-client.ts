@@ -22,7 +22,7 @@ const acceptTimeoutMs = 60_000;
  * `serve.denied`.
  *
  * A body is sent only when the server asks for it (RFC 9110 10.1.1). Otherwise a suspended server would find it in its
- * socket, and carry out a command that has failed or was interrupted long ago.
+ * socket, and carry out a command that has failed or was interrupted long ago. An empty body has no such guard.
  */
 export async function callServer(
   farm: string,

@@ -269,7 +269,7 @@ async function backUpState(options: BackupOptions, sources: Sources, tags: reado
     const here = (): void => holdJournals(directory, privateTrees(directory));
     await runOnServerOrLocally(
       directory,
-      { path: holdPath, body: '', runLocally: here, busyMessage: 'a backup begins' },
+      { path: holdPath, body: '{}', runLocally: here, busyMessage: 'a backup begins' },
       options.clock,
     );
     holdOtherState(directory);
