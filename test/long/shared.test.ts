@@ -188,9 +188,15 @@ it('an ordinary job computes on the node that runon names, and the server lists 
 /** A non-blocking lock attempt. */
 const attempt = 'flock -n /home/lock true && echo free || echo held';
 
+/** Takes a lock on n1 for an hour, and returns once it is held. */
+async function holdLock(path: string): Promise<void> {
+  const holder = `flock ${path} sh -c 'touch /run/held; exec sleep 3600'`;
+  await onConsole(lab, 'n1', `rm -f /run/held; ${holder} & until [ -e /run/held ]; do sleep 1; done`, 120);
+}
+
 describe("a node's lock", () => {
   it('excludes the other node, except on a nolock mount', async () => {
-    await onConsole(lab, 'n1', 'flock /home/lock sleep 3600 & sleep 2');
+    await holdLock('/home/lock');
     expect(await onConsole(lab, 'n1', attempt)).toBe('held');
     expect(await onConsole(lab, 'n2', attempt)).toBe('held');
     await onConsole(
@@ -223,11 +229,9 @@ describe("a node's lock", () => {
 
   it('on its private root affects only its own processes', async () => {
     const own = attempt.replaceAll('/home', '/root');
-    await onConsole(
-      lab,
-      'n1',
-      'mount -t nfs -o vers=3,port=2049,mountport=2049,mountproto=tcp 10.11.0.1:/root /mnt && flock /mnt/lock sleep 3600 & sleep 3',
-    );
+    const mount = 'mount -t nfs -o vers=3,port=2049,mountport=2049,mountproto=tcp 10.11.0.1:/root /mnt';
+    await onConsole(lab, 'n1', mount, 120);
+    await holdLock('/mnt/lock');
     expect(await onConsole(lab, 'n1', own.replaceAll('/root', '/mnt'))).toBe('held');
     expect(await onConsole(lab, 'n2', own)).toBe('free');
   });
