@@ -45,9 +45,10 @@ beforeAll(async () => {
 afterAll(() => lab?.down());
 
 /** Exercises and checks glibc's copy, search and math routines. On request, it execs another program. */
-const work = `perl -e 'until (-e "/run/enough") { $s = "ab" x 5000 . "c"; index($s, "c") == 10000 && abs(exp(log(7)) - 7) < 1e-9 or die; exec "sleep", 1000 if -e "/run/next" } print "right\\n"'`;
+const work = `perl -e 'mkdir "/run/begun"; until (-e "/run/enough") { $s = "ab" x 5000 . "c"; index($s, "c") == 10000 && abs(exp(log(7)) - 7) < 1e-9 or die; exec "sleep", 1000 if -e "/run/next" } print "right\\n"'`;
 const begin = (mosrun: string): string =>
-  `unset GLIBC_TUNABLES; rm -f /run/enough /run/next; ${mosrun} --self-contained -L ${work} > /run/said 2>&1 & P=$!; sleep 3`;
+  `unset GLIBC_TUNABLES; rm -fd /run/begun /run/enough /run/next; ${mosrun} --self-contained -L ${work} > /run/said 2>&1 & P=$!
+  until [ -e /run/begun ]; do sleep 1; done; sleep 3`;
 const finish = 'sleep 3; touch /run/enough; wait $P; echo $?; cat /run/said';
 const on = (node: string, line: string) => onConsole(lab, node, line, 300);
 
