@@ -71,7 +71,9 @@ describe('an upgrade of a sealed school', { timeout: 1_800_000 }, () => {
   async function countsAway(server: Server): Promise<void> {
     const before = counted(server).length;
     await until('the program has counted on', () => counted(server).length > before + 5);
-    expect(await pcs.n1.run('cat /hpc/jobs/$P/where')).toBe('2');
+    const where = await pcs.n1.run('cat /hpc/jobs/$P/where');
+    const story = where === '2' ? '' : await pcs.n1.run('why $P; journalctl --no-pager -o cat -n 20 -u farm-agent');
+    expect(where, story).toBe('2');
   }
 
   beforeAll(async () => {
