@@ -53,7 +53,8 @@ export async function startThreeNodes(
     mkdirSync(join(root, path, '..'), { recursive: true });
     writeFileSync(join(root, path), content, { mode: 0o755 });
   }
-  if (existsSync(root)) await onAll('cp -r /home/.root/. /');
+  // -f replaces a program that is running, such as the agent's criu.
+  if (existsSync(root)) await onAll('cp -rf /home/.root/. /');
   const printed = async (machine: Name, line: string, seconds?: number): Promise<string> => {
     const file = `.printed.${machine}`;
     await on(machine, `{ ${line}\n } > /home/${file}.new; mv /home/${file}.new /home/${file}`, seconds);
