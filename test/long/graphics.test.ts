@@ -6,7 +6,15 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { parse, parseDocument, stringify } from 'yaml';
 import { mac } from '../../src/base/addresses.ts';
 import type { Lab } from '../../src/lab/lab.ts';
-import { farm, labOf, makeFarm, onConsole, sharedImages, top, waitForNodes } from '../support/farm-under-test.ts';
+import {
+  labOf,
+  makeFarm,
+  onConsole,
+  runImageBuild,
+  sharedImages,
+  top,
+  waitForNodes,
+} from '../support/farm-under-test.ts';
 
 const pcs = [
   { firmware: 'bios', profile: 'driverless', driver: 'VESA' },
@@ -28,7 +36,7 @@ function buildImage(): string {
   });
   const image = `greeter-${createHash('sha256').update(recipe).digest('hex').slice(0, 8)}`;
   writeFileSync(join(directory, `${image}.yaml`), recipe);
-  if (!existsSync(join(sharedImages, image, 'current'))) farm(directory, 'image', 'build', image);
+  if (!existsSync(join(sharedImages, image, 'current'))) runImageBuild(directory, image);
   return image;
 }
 

@@ -26,6 +26,11 @@ export function farm(directory: string, ...args: readonly string[]): string {
   return execFileSync(process.execPath, [command, '-C', directory, ...args], { encoding: 'utf8' });
 }
 
+/** Runs `farm image build`. A desktop takes longer on a busy host than bounded-processes.ts allows other commands. */
+export function runImageBuild(directory: string, recipe: string): void {
+  execFileSync(process.execPath, [command, '-C', directory, 'image', 'build', recipe], { timeout: 1_800_000 });
+}
+
 /** Creates a fresh farm in `.farm/<name>` with the given image and root autologin on the consoles. */
 export function makeFarm(name: string, image = 'debian-13'): string {
   const directory = join(top, '.farm', name);
@@ -48,7 +53,7 @@ export function makeFarm(name: string, image = 'debian-13'): string {
   symlinkSync(sharedImages, join(directory, 'images'));
   if (!existsSync(join(sharedImages, image, 'current'))) {
     console.error(`Building the image ${image} in ${sharedImages}, which takes some minutes.`);
-    farm(directory, 'image', 'build', image);
+    runImageBuild(directory, image);
   }
   prepareForTests(directory, image);
   return directory;
