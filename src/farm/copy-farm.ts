@@ -16,6 +16,7 @@ import { storedImages } from './images/stored-images.ts';
 /** Hard-links the immutable images into `to`. Throws `program.failed`, e.g. across file systems. */
 export async function linkImages(farm: string, to: string): Promise<void> {
   for (const { name, directory, versions } of storedImages(farm)) {
+    if (versions.length === 0) continue; // its first build is running, or was killed
     const target = join(imagesDirectory(to), name);
     mkdirSync(target, { recursive: true });
     const links = ['current', 'previous'].map((link) => join(directory, link)).filter((link) => existsSync(link));

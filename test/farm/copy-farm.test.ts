@@ -1,5 +1,14 @@
 // Tests the farm copy that a saved lab resumes from: file handles stay valid, and images use no extra space.
-import { existsSync, mkdirSync, mkdtempSync, readlinkSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readlinkSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -70,4 +79,12 @@ test('other farms, saved labs and the running lab are left out', async () => {
   expect(
     ['farm.yaml', 'certificate.pem', '.lab', 'other', 'morning'].filter((name) => existsSync(join(to, name))),
   ).toEqual(['farm.yaml', 'certificate.pem']);
+});
+
+test('an image whose first build was killed is left out', async () => {
+  await makeImage(imagesDirectory(farm), { name: 'tiny', files: { 'etc/motd': 'hello' } });
+  mkdirSync(join(imagesDirectory(farm), 'classroom', '.build-12-34'), { recursive: true });
+  const to = join(top, 'copy');
+  await linkImages(farm, to);
+  expect(readdirSync(imagesDirectory(to))).toEqual(['tiny']);
 });
