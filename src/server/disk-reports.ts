@@ -1,6 +1,6 @@
 // Collects the disk reports of the NFS processes and merges them. It touches no disk, and waits for no hung process.
-import { readlinkSync } from 'node:fs';
-import { basename, relative } from 'node:path';
+import { relative } from 'node:path';
+import { deviceName, majorAndMinor } from '../base/disk/device-name.ts';
 import { sumByClient } from '../base/disk/disk-load.ts';
 import type { DiskReport } from '../base/disk/disk-queue.ts';
 import { examined } from '../base/files/mounts.ts';
@@ -95,7 +95,7 @@ function withNames(report: DiskReport, { directory, nodeAt }: FarmNames): Served
   const { device, directories, busySeconds, recentBusySeconds, ...figures } = report;
   return {
     ...figures,
-    device: deviceName(BigInt(device)),
+    device: examined(() => deviceName(BigInt(device)), majorAndMinor(BigInt(device))),
     directories: directories
       .filter((path) => !directories.some((other) => other !== path && isWithin(path, other)))
       .map((path) => (isWithin(path, directory) ? relative(directory, path) : path))
@@ -106,10 +106,4 @@ function withNames(report: DiskReport, { directory, nodeAt }: FarmNames): Served
       recentBusySeconds: recentBusySeconds[client] ?? 0,
     })),
   };
-}
-
-/** Returns the name that iostat and node_exporter use. The number is encoded as by makedev(3). */
-function deviceName(device: bigint): string {
-  const numbers = `${(device >> 8n) & 0xfffn}:${(device & 0xffn) | ((device >> 12n) & 0xf_ff00n)}`;
-  return examined(() => basename(readlinkSync(`/sys/dev/block/${numbers}`)), numbers);
 }

@@ -68,9 +68,9 @@ test.each<[string, (journal: Journal<string>, lines: readonly string[]) => Promi
   expect(readFileSync(path)).toHaveLength(journal.size);
 });
 
-test('nothing is acknowledged behind lines that have left the cache without reaching the disk', async () => {
+test.each([1000, 100])('nothing is acknowledged behind %i bytes that have left the cache unwritten', async (length) => {
   const path = newPath();
-  writeFileSync(path, `"${'x'.repeat(1000)}"\n`);
+  writeFileSync(path, `"${'x'.repeat(length)}"\n`);
   const journal = open(path);
   punchHole(path, 0);
   journal.append('next');

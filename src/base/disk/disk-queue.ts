@@ -2,11 +2,14 @@
 // threads for the others (docs/decisions/nfs.md).
 import { existsSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { writeFullyAsync } from './async-fs.ts';
 import type { DiskFigures } from './disk-load.ts';
 import { DiskLoad } from './disk-load.ts';
+import { FailedPages } from './failed-pages.ts';
 import { FairQueue } from './fair-queue.ts';
 import type { Requester } from './waiting-call.ts';
 import { currentCall, outsideCall, ownWork } from './waiting-call.ts';
+import { WriteFailures } from './write-failures.ts';
 
 /** Each kind of job has threads of its own, so that a frozen file system can still be read. */
 export type JobKind = 'read' | 'change' | 'sync';
@@ -40,6 +43,11 @@ export class DiskQueue {
   /** Syncs are not held back under contention, since the file system merges those that run together. */
   private readonly queues = { read: queueWith(0.2, 4), change: queueWith(0.1), sync: queueWith(0.15) };
   private readonly load = new DiskLoad();
+  private readonly failedPages: FailedPages | undefined;
+
+  constructor(device?: bigint) {
+    this.failedPages = device === undefined ? undefined : new FailedPages(new WriteFailures(device));
+  }
 
   /** Runs a job, which must make one file system call at a time and never wait for another job. */
   run<Result>(
@@ -53,6 +61,12 @@ export class DiskQueue {
         return outsideCall(job);
       }),
     );
+  }
+
+  /** Writes to a file that may have been written before. Call it within a job. */
+  write(fd: number, bytes: Buffer, offset: number): Promise<void> {
+    const write = () => writeFullyAsync(fd, bytes, offset);
+    return this.failedPages?.writing(fd, write) ?? write();
   }
 
   isStalled(kind: JobKind): boolean {
@@ -75,7 +89,7 @@ const disks = new Map<bigint, DiskQueue>();
 /** Returns the queue of the file system that holds `directory`, or would hold it. */
 export function diskOf(directory: string): DiskQueue {
   const device = deviceOf(directory);
-  const disk = disks.get(device) ?? new DiskQueue();
+  const disk = disks.get(device) ?? new DiskQueue(device);
   disks.set(device, disk);
   disk.directories.add(directory);
   return disk;

@@ -43,7 +43,7 @@ import {
   writePending,
 } from './lines.ts';
 import { isPrefilled, Prefill } from './prefill.ts';
-import { findTail, Indentation, indented, rewriteTail, type Tail, warnOfHole } from './tail.ts';
+import { findTail, Indentation, indented, renewTail, rewriteTail, type Tail, warnOfHole } from './tail.ts';
 
 interface JournalOptions {
   /** Receives the errors of damaged lines, which are then skipped. */
@@ -129,6 +129,7 @@ export class Journal<Entry> {
         () => fsyncAsync(fd),
       );
     }
+    yield* renewTail(fd);
     return new Journal<Entry>(
       path,
       fd,

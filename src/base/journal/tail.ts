@@ -6,7 +6,11 @@
 // unindented line is on disk. So the tail begins at the last unindented line but one.
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { readFullyAsync, withOpenFile, writeFullyAsync } from '../disk/async-fs.ts';
+import { droppingPages } from '../disk/failed-pages.ts';
+import { hasWriteFailures } from '../disk/write-failures.ts';
 import { systemCode } from '../errors.ts';
+import { onDisk, type Steps } from '../steps.ts';
+import { writeAll } from './lines.ts';
 
 const sectorBytes = 512;
 const bufferBytes = 1 << 16;
@@ -93,6 +97,26 @@ export class Indentation {
   }
 }
 
+/** Moves a journal's tail to new pages, if the old ones may be unfit for writing (failed-pages.ts). */
+export function* renewTail(fd: number): Steps {
+  const { dev, size } = fstatSync(fd, { bigint: true });
+  if (size === 0n || !hasWriteFailures(dev)) return;
+  const { start, end } = findTail(fd, true);
+  const buffer = Buffer.alloc(end - start);
+  const bytes = buffer.subarray(0, readSync(fd, buffer, 0, buffer.length, start));
+  yield* droppingPages(fd);
+  // `fd` may be open for appending.
+  const file = openSync(`/proc/self/fd/${fd}`, 'r+');
+  try {
+    yield* onDisk(
+      () => writeAll(file, bytes, start),
+      () => writeFullyAsync(file, bytes, start),
+    );
+  } finally {
+    closeSync(file);
+  }
+}
+
 /**
  * Writes an earlier process's tail again, so that the next sync covers it. If that process's sync failed, the page cache
  * still shows lines that the disk lacks, and no error is left to report (fsync(2)).
@@ -104,7 +128,9 @@ export function rewriteTail(fd: number, { start, end }: Tail): Promise<boolean> 
     for (let at = start; at < end; at += bufferBytes) {
       const bytes = Buffer.alloc(Math.min(bufferBytes, end - at));
       await readFullyAsync(file, bytes, at);
-      if (hasHole(bytes, at)) throw new Error('its last lines have not reached the disk');
+      // Lines that were appended since may cut the last hole short of its sector's end.
+      if (hasHole(bytes, at) || (at + bytes.length === end && bytes.at(-1) === zero))
+        throw new Error('its last lines have not reached the disk');
       await writeFullyAsync(file, bytes, at);
     }
     return true;

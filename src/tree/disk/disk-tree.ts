@@ -2,14 +2,7 @@
 // disk-reader.ts.
 
 import { type BigIntStats, constants } from 'node:fs';
-import {
-  fsyncAsync,
-  linkAsync,
-  renameAsync,
-  rmdirAsync,
-  unlinkAsync,
-  writeFullyAsync,
-} from '../../base/disk/async-fs.ts';
+import { fsyncAsync, linkAsync, renameAsync, rmdirAsync, unlinkAsync } from '../../base/disk/async-fs.ts';
 import { allDone } from '../open-files.ts';
 import { objectBytes } from '../private/quota.ts';
 import { type AttributeChange, type Name, type NewObject, type ObjectId, type Tree, TreeError } from '../tree.ts';
@@ -49,7 +42,7 @@ export class DiskTree extends DiskReader implements Tree {
       this.reserveSpace(fd, offset, bytes.length);
       seen.set(id, undefined);
       const growth = (stat: BigIntStats) => (isOverwrite(stat, end) ? 0 : bytes.length);
-      await this.withQuota(fd, growth, () => writeFullyAsync(fd, bytes, offset).catch(failed));
+      await this.withQuota(fd, growth, () => this.queue.write(fd, bytes, offset).catch(failed));
       await this.unsynced.written(object, fd);
       // On NFS, fstat(2) would wait until the data is written.
       if (this.jobs.storage !== 'indirect') seen.set(id, statOf(fd));

@@ -12,7 +12,6 @@ import {
   statAsync,
   unlessMissing,
   unlinkAsync,
-  writeFullyAsync,
 } from '../../base/disk/async-fs.ts';
 import type { DiskQueue, JobKind } from '../../base/disk/disk-queue.ts';
 import { logsInOrder } from '../../base/disk/ordered-log.ts';
@@ -138,7 +137,7 @@ export class Contents {
   write(content: number, bytes: Buffer, offset: number, size: number): Promise<number> {
     return this.change(content, size === 0, async (fd) => {
       try {
-        await writeFullyAsync(fd, bytes, offset);
+        await this.disk.write(fd, bytes, offset);
       } catch (error) {
         // A partial write must not reappear when the file grows again.
         if (offset + bytes.length > size) await ftruncateAsync(fd, size);
