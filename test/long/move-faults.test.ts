@@ -22,6 +22,9 @@ done
 cat /run/migrate.out; exit 1
 `;
 
+/** Prints a fault that was not injected, and keeps it from hitting the next test. */
+const takeFault = 'cat /run/fault 2> /dev/null; rm -f /run/fault';
+
 const agentKill = 'systemctl kill -s KILL --kill-whom=main farm-agent';
 /** Returns a background shell command that kills the agent when a job's record reaches `stage`. */
 const killAt = (stage: string): string =>
@@ -195,7 +198,7 @@ async function disturbed(_name: string, fault: Fault): Promise<void> {
   const asked = three.on('n1', `timeout 90 migrate ${pidOf(job)} ${idOf(target)} 2>&1; true`, 150);
   const [said] = await Promise.all([asked, fault.meanwhile?.(source, target)]);
   // Check that the fault was really injected.
-  for (const name of [source, target]) expect(await three.on(name, 'cat /run/fault 2> /dev/null; true')).toBe('');
+  for (const name of [source, target]) expect(await three.on(name, takeFault), said).toBe('');
   if (fault.says !== undefined) {
     expect(said).toMatch(/stays on node/);
     expect(said).toMatch(fault.says);

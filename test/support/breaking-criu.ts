@@ -6,14 +6,22 @@ import { fileURLToPath } from 'node:url';
 
 /**
  * Stops process $2 once its log $1 shows that CRIU is about to inject system calls. Killing CRIU at that point kills
- * the job.
+ * the job. It waits with inotify, since polling at real-time priority would leave a slow machine no time for CRIU.
  */
-const stopAtWork = /* perl */ `while (kill 0, $ARGV[1]) {
-  select undef, undef, undef, 0.0005;
-  open my $log, "<", $ARGV[0] or next;
-  grep /Parasite syscall_ip/, <$log> or next;
-  select undef, undef, undef, 0.003;
-  exit !kill STOP => $ARGV[1];
+const stopAtWork = /* perl */ `my ($path, $criu) = @ARGV;
+open my $changes, "<&=", syscall(253) or die "inotify_init: $!";
+syscall(254, fileno $changes, $path, 2) >= 0 or die "inotify_add_watch: $!";
+open my $log, "<", $path or die "$path: $!";
+my $text = "";
+while (kill 0, $criu) {
+  $text = substr $text, -20;
+  1 while sysread $log, $text, 65536, length $text;
+  if ($text =~ /Parasite syscall_ip/) {
+    select undef, undef, undef, 0.003;
+    exit !kill STOP => $criu;
+  }
+  vec(my $ready = "", fileno $changes, 1) = 1;
+  sysread $changes, my $events, 4096 if select $ready, undef, undef, 1;
 }
 exit 1`;
 
@@ -38,6 +46,7 @@ if [ -e /run/fault ] && read -r kind action < /run/fault && [ "$kind" = "$1" ]; 
   late) (sleep 1; exec systemctl kill -s KILL --kill-whom=main farm-agent) & sleep 0.8 ;;
   slow)
     directory=$(previous=; for word in "$@"; do [ "$previous" != -D ] || echo "$word"; previous=$word; done)
+    : > "$directory/criu.log"
     /usr/sbin/criu.real "$@" -v4 & criu=$!
     chrt -f 50 perl -e "$stopAtWork" "$directory/criu.log" $criu || echo "$kind $action" > /run/fault
     systemctl kill -s KILL --kill-whom=main farm-agent
