@@ -4,6 +4,8 @@ import { journalStores, type Store } from '../journal-stores.ts';
 import type { Order, Report } from './journal-load.ts';
 
 const clientsPerStore = 4;
+/** Some stores block the event loop at each attempt to rewrite their file, which would starve those that do not. */
+const retryMs = 150;
 const [directory = ''] = process.argv.slice(2);
 const report = (message: Report) => process.send?.(message);
 
@@ -14,6 +16,7 @@ async function keepAdding(name: string, store: Store, first: number): Promise<vo
   for (let number = first; process.connected; number += clientsPerStore) {
     const [{ status }] = await Promise.allSettled([delay(number % 7).then(() => store.add(number))]);
     report({ store: name, number, isAcknowledged: status === 'fulfilled' });
+    if (status === 'rejected') await delay(retryMs);
   }
 }
 
