@@ -15,12 +15,14 @@ export interface WatchOptions {
   readonly view: MonitorView;
   /** Called once a second. An error ends the display. */
   readonly nodes: () => Promise<readonly MonitorNode[]>;
+  /** Returns a line that takes the place of the last one, to say why the figures are old or missing. */
+  readonly problem?: () => string | undefined;
   readonly input: ReadStream;
   readonly output: WriteStream;
 }
 
 /** Runs until the user quits. Without a terminal, prints one screen. */
-export async function watch({ view: first, nodes: fetchNodes, input, output }: WatchOptions): Promise<void> {
+export async function watch({ view: first, nodes: fetchNodes, problem, input, output }: WatchOptions): Promise<void> {
   let nodes = await fetchNodes();
   if (!output.isTTY || !input.isTTY) {
     output.write(`${renderMonitor(nodes, first, defaultSize).join('\n').trimEnd()}\n`);
@@ -31,7 +33,8 @@ export async function watch({ view: first, nodes: fetchNodes, input, output }: W
   await new Promise<void>((resolve, reject) => {
     const draw = (): void => {
       const lines = [...renderMonitor(nodes, view, full.size())];
-      if (typed !== undefined) lines[lines.length - 1] = ` start at node ${typed}`;
+      const note = typed === undefined ? problem?.() : `start at node ${typed}`;
+      if (note !== undefined) lines[lines.length - 1] = ` ${note}`.slice(0, full.size().columns);
       full.draw(lines);
     };
     const onKey = (key: string): void => {
@@ -50,8 +53,12 @@ export async function watch({ view: first, nodes: fetchNodes, input, output }: W
       if (error instanceof Error) reject(error);
       else resolve();
     };
+    let isFetching = false;
     const ticking = setInterval(() => {
+      if (isFetching) return;
+      isFetching = true;
       fetchNodes().then((fresh) => {
+        isFetching = false;
         nodes = fresh;
         draw();
       }, end);

@@ -1,9 +1,12 @@
 // farm top: shows mosmon's screen on the server, from the reports of the nodes.
+import type { ReadStream, WriteStream } from 'node:tty';
 import { Command } from 'commander';
+import { errorMessage } from '../../base/errors.ts';
+import { printable } from '../../base/printable.ts';
 import { defaultMonitorView } from '../../cluster/monitor.ts';
 import { watch } from '../../cluster/monitor-terminal.ts';
 import { monitorNode } from '../../farm/machines/cluster-view.ts';
-import { isReporting } from '../../farm/machines/status.ts';
+import { type FarmStatus, isReporting } from '../../farm/machines/status.ts';
 import { fetchStatus } from '../farm-status.ts';
 import { farmDirectory } from '../options.ts';
 
@@ -12,18 +15,25 @@ export function topCommand(): Command {
     .description('monitor node load interactively (h for help)')
     .action(async (_options: unknown, command: Command) => {
       const directory = farmDirectory(command);
-      let isServing = true;
-      const nodes = async () => {
-        const status = await fetchStatus(directory);
-        isServing = status.serving;
-        return status.nodes.map((node) => monitorNode(node.id, node.cluster, isReporting(node)));
-      };
-      await watch({
-        view: { ...defaultMonitorView, dead: true, totals: true },
-        nodes,
-        input: process.stdin,
-        output: process.stdout,
-      });
-      if (!isServing) process.stderr.write('farm serve is not running, so no node can report\n');
+      await showTop(() => fetchStatus(directory), process.stdin, process.stdout);
     });
+}
+
+/** Keeps the last figures on the screen while the server is stalled or restarting. */
+export async function showTop(ask: () => Promise<FarmStatus>, input: ReadStream, output: WriteStream): Promise<void> {
+  let status: FarmStatus | undefined;
+  let problem: string | undefined;
+  const nodes = async () => {
+    try {
+      status = await ask();
+      problem = status.serving ? undefined : 'farm serve is not running, so no node can report';
+    } catch (error) {
+      if (status === undefined) throw error;
+      problem = printable(errorMessage(error));
+    }
+    return status.nodes.map((node) => monitorNode(node.id, node.cluster, isReporting(node)));
+  };
+  const view = { ...defaultMonitorView, dead: true, totals: true };
+  await watch({ view, nodes, problem: () => problem, input, output });
+  if (problem !== undefined) process.stderr.write(`${problem}\n`);
 }
