@@ -41,6 +41,12 @@ export function errorMessage(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
+/** Names the file in the error of a call on a descriptor, as Node.js does for a call on a path. */
+export function withPath(error: unknown, path: string): unknown {
+  if (!(error instanceof Error) || !('syscall' in error) || 'path' in error) return error;
+  return Object.assign(error, { path, message: `${error.message} '${path}'` });
+}
+
 /** Returns true for a system error with one of these codes. */
 export function hasCode(error: unknown, codes: readonly string[]): boolean {
   return codes.includes(systemCode(error) ?? '');

@@ -105,5 +105,5 @@ rm /dev/shm/$$.*`;
     },
   );
   expect(stdout).toBe('status 2\nsame\n');
-  expect(stderr).toMatch(/^farm: .*no space left on device[\s\S]*the disk is full: df -h\n$/i);
+  expect(stderr).toMatch(/^farm: .*no space left on device.*'\/mnt\/farm\.yaml[\s\S]*the disk is full: df -h\n$/i);
 });

@@ -14,7 +14,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
-import { unlessError } from '../errors.ts';
+import { unlessError, withPath } from '../errors.ts';
 import { syncDirectory } from '../journal/journal.ts';
 
 /** Syncs to disk, and preserves owner, mode and symlinks to it. A new file gets `mode`. */
@@ -35,7 +35,7 @@ export function replaceFile(path: string, content: string | Buffer, mode = 0o666
     renameSync(tempPath, target);
   } catch (error) {
     rmSync(tempPath, { force: true });
-    throw error;
+    throw withPath(error, path);
   }
   syncDirectory(dirname(target));
 }
@@ -59,6 +59,6 @@ export function replaceFileUnsynced(path: string, content: string | Buffer, mode
     renameSync(`${path}.new`, path);
   } catch (error) {
     rmSync(`${path}.new`, { force: true }); // free the space for later writes
-    throw error;
+    throw withPath(error, path);
   }
 }
