@@ -69,6 +69,16 @@ export class DiskQueue {
     return this.failedPages?.writing(fd, write) ?? write();
   }
 
+  /** Runs a read or truncation of a file that `write` may change. Call it within a job. */
+  using<Result>(fd: number, call: () => Promise<Result>): Promise<Result> {
+    return this.failedPages?.using(fd, call) ?? call();
+  }
+
+  /** While this is true, even cached data must be read by `using`. */
+  get isDroppingPages(): boolean {
+    return this.failedPages?.isDropping === true;
+  }
+
   isStalled(kind: JobKind): boolean {
     return this.queues[kind].stalledForMs > 0;
   }

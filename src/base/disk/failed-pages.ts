@@ -16,19 +16,25 @@ const maxKnownFiles = 10_000;
 /** A sync that fails with one of these leaves the pages clean. */
 const writeErrors = ['EIO', 'ENOSPC', 'EDQUOT'];
 
-/** Guards the writes to one file system. */
+/** Guards the files of one file system. */
 export class FailedPages {
   private readonly failures: Pick<WriteFailures, 'mark'>;
   private readonly drop: (fd: number) => Promise<void>;
   private mark: string | undefined;
   /** The drops since the last failure, by inode. */
   private readonly drops = new Map<bigint, Promise<void>>();
-  /** The writes that are under way, with their inode if it was looked up. */
-  private readonly writes = new Map<Promise<void>, bigint | undefined>();
+  /** The latest unfinished drop of each inode. */
+  private readonly running = new Map<bigint, Promise<void>>();
+  /** The calls that are under way, with their inode if it was looked up. */
+  private readonly calls = new Map<Promise<unknown>, bigint | undefined>();
 
   constructor(failures: Pick<WriteFailures, 'mark'>, drop = (fd: number) => runCooperatively(droppingPages(fd))) {
     this.failures = failures;
     this.drop = drop;
+  }
+
+  get isDropping(): boolean {
+    return this.running.size > 0;
   }
 
   /** Runs a write to the open file, once that has no page of an earlier failure. A later one is reported to `fd`. */
@@ -36,18 +42,31 @@ export class FailedPages {
     const mark = this.failures.mark();
     if (mark !== this.mark || this.drops.size > maxKnownFiles) this.drops.clear();
     this.mark = mark;
-    const file = mark === undefined ? undefined : fstatSync(fd, { bigint: true });
-    const written = file === undefined ? write() : (this.drops.get(file.ino) ?? this.startDrop(fd, file)).then(write);
-    this.writes.set(written, file?.ino);
-    await written.finally(() => this.writes.delete(written));
+    if (mark === undefined) return await this.track(write());
+    const file = fstatSync(fd, { bigint: true });
+    return await this.track((this.drops.get(file.ino) ?? this.startDrop(fd, file)).then(write), file.ino);
+  }
+
+  /** Runs a read or truncation, but not during a drop: the kernel keeps a page that is in use or dirty. */
+  async using<Result>(fd: number, call: () => Promise<Result>): Promise<Result> {
+    const ino = this.isDropping ? fstatSync(fd, { bigint: true }).ino : undefined;
+    const drop = ino === undefined ? undefined : this.running.get(ino);
+    return await this.track(drop === undefined ? call() : drop.then(call, call), ino);
+  }
+
+  private track<Result>(call: Promise<Result>, ino?: bigint): Promise<Result> {
+    this.calls.set(call, ino);
+    return call.finally(() => this.calls.delete(call));
   }
 
   private startDrop(fd: number, { ino, size }: BigIntStats): Promise<void> {
-    // A write that is under way could make a page dirty again, and the kernel drops only clean ones.
-    const earlier = [...this.writes].filter(([, file = ino]) => file === ino).map(([write]) => write);
+    const earlier = [...this.calls].filter(([, file = ino]) => file === ino).map(([call]) => call);
     const dropped = size === 0n ? Promise.resolve() : Promise.allSettled(earlier).then(() => this.drop(fd));
     this.drops.set(ino, dropped);
-    dropped.catch(() => this.drops.delete(ino));
+    this.running.set(ino, dropped);
+    void dropped
+      .catch(() => this.drops.delete(ino))
+      .then(() => this.running.get(ino) === dropped && this.running.delete(ino));
     return dropped;
   }
 }
@@ -61,15 +80,26 @@ export function* droppingPages(fd: number): Steps {
       () => unlessError(writeErrors, () => fdatasyncSync(own)),
       () => fdatasyncAsync(own).catch((error: unknown) => hasCode(error, writeErrors) || Promise.reject(error)),
     );
-    // Node.js has no posix_fadvise(2). dd gets the descriptor, since /proc may hide those of this process from it.
-    const args = ['if=/dev/stdin', 'iflag=nocache', 'count=0', 'status=none'];
-    const options: SpawnOptions = { stdio: [own, 'ignore', 'inherit'] };
-    const status = yield* onDisk(
-      () => spawnSync('dd', args, options).status,
-      async () => (await once(spawn('dd', args, options), 'exit'))[0],
-    );
-    if (status !== 0) throw new Error("dd could not drop a file's cached pages after a write error of its disk");
+    // A service that is being stopped has its children killed, but must not fail its last writes for that.
+    const first = yield* runDd(own);
+    const status = typeof first === 'string' ? yield* runDd(own) : first;
+    if (status !== 0) throw new Error(`dd ended with ${status}, and has not dropped a file's cached pages`);
   } finally {
     closeSync(own);
   }
+}
+
+/**
+ * Calls posix_fadvise(2), which Node.js lacks, and returns the exit status or signal. dd gets the descriptor itself,
+ * since /proc may hide those of this process from it.
+ */
+function runDd(fd: number): Steps<number | string | null> {
+  const args = ['if=/dev/stdin', 'iflag=nocache', 'count=0', 'status=none'];
+  const options: SpawnOptions = { stdio: [fd, 'ignore', 'inherit'] };
+  const blocking = () => {
+    const { error, status, signal } = spawnSync('dd', args, options);
+    if (error !== undefined) throw error;
+    return status ?? signal;
+  };
+  return onDisk(blocking, () => once(spawn('dd', args, options), 'exit').then(([status, signal]) => status ?? signal));
 }

@@ -24,10 +24,11 @@ import {
   writeFullyAsync,
 } from '../disk/async-fs.ts';
 import { SharedRun } from '../disk/shared-run.ts';
-import { errorMessage, FarmError } from '../errors.ts';
+import { hasWriteFailures } from '../disk/write-failures.ts';
+import { errorMessage, FarmError, withPath } from '../errors.ts';
 import { chownToDirectoryOwner, chownToDirectoryOwnerAsync } from '../files/owner.ts';
 import { SerialQueue } from '../serial-queue.ts';
-import { onDisk, preloading, runToCompletion, type Steps } from '../steps.ts';
+import { onDisk, preloading, runCooperatively, runToCompletion, type Steps } from '../steps.ts';
 import { readJournalChunks } from './chunks.ts';
 import {
   type DamageHandler,
@@ -69,6 +70,8 @@ export class Journal<Entry> {
   private indentation: Indentation;
   /** An earlier process's lines that this one has not synced yet. */
   private inherited: Tail | undefined;
+  /** The file's cached pages may be from a failed write of an earlier process. */
+  private hasOldPages = true;
   /** A failed append may have left part of a line, which would corrupt the next one. */
   private isTorn = false;
   private closed = false;
@@ -129,7 +132,6 @@ export class Journal<Entry> {
         () => fsyncAsync(fd),
       );
     }
-    yield* renewTail(fd);
     return new Journal<Entry>(
       path,
       fd,
@@ -161,13 +163,14 @@ export class Journal<Entry> {
     this.successor?.later.push(lines);
     const bytes = this.indentation.at(this.size, lines);
     try {
+      if (this.needsNewPages()) runToCompletion(this.renewPages());
       if (this.isTorn) ftruncateSync(this.fd, this.size);
       writeAll(this.fd, bytes, this.size);
       this.isTorn = false;
     } catch (error) {
       this.isTorn = true;
       ftruncateSync(this.fd, this.size);
-      throw error;
+      throw withPath(error, this.path);
     }
     this.size += bytes.length;
     this.dirty = true;
@@ -183,13 +186,14 @@ export class Journal<Entry> {
       if (this.closed) throw new Error(`${this.path} is closed`);
       const bytes = this.indentation.at(this.size, lines);
       try {
+        if (this.needsNewPages()) await runCooperatively(this.renewPages());
         if (this.isTorn) await ftruncateAsync(this.fd, this.size);
         await writeFullyAsync(this.fd, bytes, this.size);
         this.isTorn = false;
       } catch (error) {
         this.isTorn = true;
         await ftruncateAsync(this.fd, this.size);
-        throw error;
+        throw withPath(error, this.path);
       }
       await this.prefill?.after(this.fd, this.size + bytes.length);
       // No wait may follow: a compaction that began during it would find the entries neither here nor with the caller.
@@ -198,6 +202,16 @@ export class Journal<Entry> {
       this.dirty = true;
       return bytes.length;
     });
+  }
+
+  private needsNewPages(): boolean {
+    this.hasOldPages &&= hasWriteFailures(fstatSync(this.fd, { bigint: true }).dev);
+    return this.hasOldPages;
+  }
+
+  private *renewPages(): Steps {
+    yield* renewTail(this.fd, { start: this.inherited?.start ?? 0, end: this.size });
+    this.hasOldPages = false;
   }
 
   /** Resolves when everything appended so far is on disk. Calls made during a sync share the next one. */
@@ -267,7 +281,7 @@ export class Journal<Entry> {
     } catch (error) {
       closeSync(fd);
       rmSync(tempPath, { force: true });
-      throw error;
+      throw withPath(error, this.path);
     }
     this.switchToFile(fd, successor.size); // the old file is unlinked, so appends to it would be lost
     this.indentation.syncedSize = successor.size;
@@ -285,6 +299,7 @@ export class Journal<Entry> {
     this.fd = fd;
     this.size = size;
     this.lost = false;
+    this.hasOldPages = false;
     this.prefill &&= new Prefill(size);
     this.indentation = new Indentation(size);
     this.inherited = undefined;

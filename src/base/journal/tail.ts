@@ -7,7 +7,6 @@
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { readFullyAsync, withOpenFile, writeFullyAsync } from '../disk/async-fs.ts';
 import { droppingPages } from '../disk/failed-pages.ts';
-import { hasWriteFailures } from '../disk/write-failures.ts';
 import { systemCode } from '../errors.ts';
 import { onDisk, type Steps } from '../steps.ts';
 import { writeAll } from './lines.ts';
@@ -97,11 +96,8 @@ export class Indentation {
   }
 }
 
-/** Moves a journal's tail to new pages, if the old ones may be unfit for writing (failed-pages.ts). */
-export function* renewTail(fd: number): Steps {
-  const { dev, size } = fstatSync(fd, { bigint: true });
-  if (size === 0n || !hasWriteFailures(dev)) return;
-  const { start, end } = findTail(fd, true);
+/** Moves an earlier process's tail to new pages, since the old ones may be unfit for writing (failed-pages.ts). */
+export function* renewTail(fd: number, { start, end }: Tail): Steps {
   const buffer = Buffer.alloc(end - start);
   const bytes = buffer.subarray(0, readSync(fd, buffer, 0, buffer.length, start));
   yield* droppingPages(fd);

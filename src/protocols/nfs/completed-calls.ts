@@ -3,7 +3,6 @@
 
 import { closeSync, constants, existsSync, openSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { writeFullyAsync } from '../../base/disk/async-fs.ts';
 import { type DiskQueue, diskOf } from '../../base/disk/disk-queue.ts';
 import { errorMessage } from '../../base/errors.ts';
 import { chownToDirectoryOwner } from '../../base/files/owner.ts';
@@ -105,7 +104,7 @@ export class CompletedCalls {
     const { file } = this;
     if (file === undefined) return;
     const bytes = Buffer.from(`${text.padEnd(lineBytes - 1)}\n`, 'latin1');
-    const write = this.disk.run('change', () => writeFullyAsync(file, bytes, (number % ringLines) * lineBytes));
+    const write = this.disk.run('change', () => this.disk.write(file, bytes, (number % ringLines) * lineBytes));
     this.writes.add(write);
     try {
       await write;

@@ -39,7 +39,7 @@ export class OpenDiskFiles {
 
   /** Reads from a file, in this thread if any node has just read the same. Call it within a tree operation. */
   read(object: KnownObject, target: Buffer, offset: number): Eventually<number> {
-    const { storage } = this.jobs;
+    const { storage, queue } = this.jobs;
     if (storage === 'indirect') return this.use(object, 'read', (fd) => readFullyAsync(fd, target, offset));
     // The first read after a change updates the access time, which can wait for the disk.
     const rangeOf = (fd: number) => `${object.id} ${offset} ${target.length} ${fstatSync(fd).ctimeMs}`;
@@ -47,10 +47,11 @@ export class OpenDiskFiles {
     if (open !== undefined) {
       if (storage === 'memory') return readFully(open, target, offset);
       const range = rangeOf(open);
-      if (this.recentRanges.has(range)) return this.recentRanges.use(range, () => readFully(open, target, offset));
+      if (this.recentRanges.has(range) && !queue.isDroppingPages)
+        return this.recentRanges.use(range, () => readFully(open, target, offset));
     }
     const job = async (fd: number) => {
-      const count = await readFullyAsync(fd, target, offset);
+      const count = await queue.using(fd, () => readFullyAsync(fd, target, offset));
       this.recentRanges.add(rangeOf(fd));
       return count;
     };

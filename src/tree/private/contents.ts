@@ -126,7 +126,8 @@ export class Contents {
 
   /** Content that was never written has no file and reads as empty. */
   async read(content: number, target: Buffer, offset: number): Promise<number> {
-    const read = () => unlessMissing(this.withFile(content, 'r+', (fd) => readFullyAsync(fd, target, offset)));
+    const readOpen = (fd: number) => this.disk.using(fd, () => readFullyAsync(fd, target, offset));
+    const read = () => unlessMissing(this.withFile(content, 'r+', readOpen));
     const count = await this.job('read', read).catch((error: unknown) => Promise.reject(ioError(error)));
     // The tree may have been wiped meanwhile.
     if (this.isClosed) throw reopenedTree();
@@ -150,7 +151,7 @@ export class Contents {
   /** Returns the allocated bytes. */
   async resize(content: number, size: number): Promise<number> {
     const allocated = await this.change(content, false, async (fd) => {
-      await ftruncateAsync(fd, size);
+      await this.disk.using(fd, () => ftruncateAsync(fd, size));
       return fstatSync(fd).blocks * sectorBytes;
     });
     this.promise(content);

@@ -27,7 +27,12 @@ function guarded() {
       await lasting;
       events.push(name);
     });
-  return { events, mark, drop, write };
+  const read = (fd: number, name: string, lasting?: Promise<void>) =>
+    pages.using(fd, async () => {
+      await lasting;
+      events.push(name);
+    });
+  return { events, mark, drop, write, read, pages };
 }
 
 function held() {
@@ -69,6 +74,19 @@ it.each([undefined, 'first'])('waits for a write to the file that began at the m
   release();
   await Promise.all(writes);
   expect(events.slice(-3)).toEqual(['slow', 'drop', 'next']);
+});
+
+it('drops pages only while the file is not read', async () => {
+  const { events, mark, write, read, pages } = guarded();
+  const [fd, { lasting, release }] = [openFile(), held()];
+  mark.mockReturnValue('first');
+  const calls = [read(fd, 'earlier', lasting), write(fd, 'write'), read(fd, 'later'), read(openFile(), 'other')];
+  await settle();
+  expect(pages.isDropping).toBe(true);
+  release();
+  await Promise.all(calls);
+  expect(events).toEqual(['other', 'earlier', 'drop', 'write', 'later']);
+  expect(pages.isDropping).toBe(false);
 });
 
 it('does not let one file wait for the drop of another', async () => {
