@@ -55,6 +55,11 @@ beforeAll(async () => {
   mkdirSync(join(directory, 'overlays/root/etc/modprobe.d'), { recursive: true });
   writeFileSync(join(directory, 'overlays/root/etc/modprobe.d/site.conf'), 'options usbcore autosuspend=74\n');
   lab = await labOf(directory, { machines: pcs, powerOn: false, masksNothing: true });
+  // QEMU's NE2000 stops for good if a burst refills its ring before Linux has acknowledged the interrupt.
+  for (const { name } of pcs.filter(({ card }) => card === 'ne2k_pci')) {
+    const address = `10.11.0.${10 + Number(name.slice(1))}`;
+    await lab.exec('ip', ['route', 'add', address, 'dev', 'farm0', 'cwnd', 'lock', '4']);
+  }
 }, 1_800_000);
 
 afterAll(() => lab?.down());
