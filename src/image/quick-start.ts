@@ -93,5 +93,6 @@ export function quickStartFiles(imagesSource: string): readonly RecipeFile[] {
     link('multi-user.target.wants/farm-later.timer', '../farm-later.timer'),
     file('devices.conf', 'device.d/farm.conf'),
     file('display-manager.conf', 'display-manager.service.d/farm.conf'),
+    file('logind.conf', 'systemd-logind.service.d/farm.conf'),
   ];
 }

@@ -77,6 +77,7 @@ files:
     expect(needed.get('etc/systemd/system/farm-later.target.wants/systemd-udev-trigger.service')).toMatchObject({
       target: '/usr/lib/systemd/system/systemd-udev-trigger.service',
     });
+    expect(needed.has('etc/systemd/system/systemd-logind.service.d/farm.conf')).toBe(true);
     const own = paths(
       `start: needed\nfiles:\n  /${masked}: { link: /usr/lib/systemd/system/systemd-udev-trigger.service }\n`,
     );
