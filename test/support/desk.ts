@@ -30,6 +30,7 @@ type Landmark = keyof typeof landmarks;
 const nameField: Place = [760, 351];
 
 const minLightBrightness = 200;
+const looksPerKey = 30;
 /** On a slow host, an emulated desktop takes more than 400 s to appear. */
 export const patiently = { timeout: 1_200_000, interval: 2000 };
 
@@ -55,8 +56,14 @@ export class Desk {
     return join(this.room.directory, 'shared/home', this.user);
   }
 
+  /** Keeps the screen on meanwhile, since a slow desktop can take longer than the screen saver. */
   async appears(landmark: Landmark): Promise<void> {
-    await expect.poll(() => this.isLight(landmark), { ...patiently, message: landmark }).toBe(true);
+    let looks = 0;
+    const look = async () => {
+      if (++looks % looksPerKey === 0) await this.screen.press(['shift']);
+      return this.isLight(landmark);
+    };
+    await expect.poll(look, { ...patiently, message: landmark }).toBe(true);
   }
 
   async disappears(landmark: Landmark): Promise<void> {
