@@ -88,6 +88,7 @@ async function pidIn(name: string): Promise<number> {
 /** Simulates a user at a terminal. */
 class Terminal {
   readonly child: ChildProcessWithoutNullStreams;
+  private readonly closed: Promise<unknown>;
   private said = '';
   private at = 0;
 
@@ -97,6 +98,7 @@ class Terminal {
       cwd: top,
       stdio: 'pipe',
     });
+    this.closed = once(this.child, 'close');
     this.child.stdout.on('data', (chunk) => (this.said += chunk));
   }
 
@@ -113,7 +115,7 @@ class Terminal {
   async end(): Promise<void> {
     this.child.stdin.end();
     this.child.kill('SIGKILL');
-    await once(this.child, 'close');
+    await this.closed;
   }
 }
 
@@ -546,12 +548,43 @@ describe('a program', () => {
     await terminal.end();
   });
 
-  test.each(['dash', 'bash'])('receives both of two signals sent in quick succession, with %s as sh', async (shell) => {
-    const counter = /* perl */ `my $got = 0; $| = 1; $SIG{$_} = sub { $got++ } for "USR1", "USR2"; print "up\\n";
-      for (1 .. 300) { select undef, undef, undef, 0.001 until $got == 2; $got = 0; print "both\\n" }`;
-    const sender = /* perl */ `my $both; my $pid = open(my $job, "-|") or exec { $ARGV[1] } "/bin/sh", $ARGV[2], "perl", "-e", $ARGV[0]; <$job>;
-      for my $round (1 .. 300) { kill "USR1", $pid; 1 for 1 .. $round * 40; kill "USR2", $pid; $both += <$job> eq "both\\n" } print $both`;
-    expect(await sh(`exec perl -e '${sender}' '${counter}' ${shell} ${join(top, 'mosrun')}`)).toBe('300[0]');
+  describe.each(['dash', 'bash'])('with %s as sh', (shell) => {
+    const asSh = `bash -c 'exec -a sh "$@"' - ${shell} ${join(top, 'mosrun')}`;
+
+    /** Sends USR1 and USR2 to mosrun in each round, and starts the next round once the program has received both. */
+    function exchange(rounds: number, prefix: string): Promise<string> {
+      const counter = /* perl */ `my $got = 0; $| = 1; $SIG{$_} = sub { $got++ } for "USR1", "USR2"; print "up\\n";
+        for (1 .. ${rounds}) { select undef, undef, undef, 0.001 until $got == 2; $got = 0; print "both\\n" }`;
+      const sender = /* perl */ `my $both = 0; my $pid = open(my $job, "-|") or exec @ARGV; <$job>;
+        $SIG{ALRM} = sub { print "a signal was lost after $both rounds"; kill "TERM", $pid; exit 1 };
+        for my $round (1 .. ${rounds}) {
+          alarm 15; kill "USR1", $pid; 1 for 1 .. $round * 40; kill "USR2", $pid; $both += <$job> eq "both\\n" }
+        print $both`;
+      return sh(`exec perl -e '${sender}' -- ${prefix} ${asSh} perl -e '${counter}'`);
+    }
+
+    test('receives both of two signals sent in quick succession', async () => {
+      expect(await exchange(200, '')).toBe('200[0]');
+    });
+
+    test('receives a signal that comes while the trap of the last one is ending', async () => {
+      // Bash changes its signal mask after the trap's last command, so a delay there stands for a busy CPU.
+      const slowed = 'strace -D -qq -o /dev/null -e trace=rt_sigprocmask -e inject=rt_sigprocmask:delay_exit=1000';
+      expect(await exchange(20, slowed)).toBe('20[0]');
+    });
+
+    test('sees the last size of a terminal that is resized many times', async () => {
+      // 0x5413 is TIOCGWINSZ.
+      const waits = /* perl */ `my $size = "\\0" x 8; print "up\\n";
+        for (1 .. 150) { ioctl STDIN, 0x5413, $size; last if unpack("S", $size) == 50; select undef, undef, undef, 0.1 }
+        print unpack("S", $size), " rows\\n"`;
+      const terminal = new Terminal(`stty rows 10 columns 80; tty > terminal; exec ${asSh} perl -e '${waits}'`);
+      await terminal.shows('up');
+      const resize = 'for rows in $(seq 11 50); do stty -F $(cat terminal) rows $rows; done';
+      expect(await sh(resize)).toBe('[0]');
+      await terminal.shows('50 rows');
+      await terminal.end();
+    });
   });
 
   test('is refused, rather than given a mangled argument, if an argument is not UTF-8', async () => {

@@ -1,6 +1,7 @@
 // A job engine without namespaces or migration: jobs are children of this process. Terminals and signals use the real
 // engine's code.
 import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { constants } from 'node:os';
 import { parseProcessStat, signalTargets } from '../../src/agent/jobs/proc/processes.ts';
@@ -46,6 +47,7 @@ function plainJob(spec: JobSpec, child: ChildProcess): RunningJob {
     );
   });
   if (spec.streams !== 'separate') stderr.resume();
+  let resized = Promise.resolve();
   return {
     ...{ spec, pid, input: stdin, output: stdout, errors: spec.streams === 'separate' ? stderr : undefined, ended },
     async signal(name) {
@@ -67,10 +69,13 @@ function plainJob(spec: JobSpec, child: ChildProcess): RunningJob {
     },
     setLowPriority() {},
     hasNewCode: () => true,
-    async resize({ rows, columns }: Window) {
-      const all = await tree(pid);
-      const path = `/proc/${all.at(-1)}/fd/0`;
-      spawn('stty', ['-F', path, 'rows', String(rows), 'columns', String(columns)]);
+    resize({ rows, columns }: Window) {
+      // Sizes are set in their order, so that the last one stays.
+      resized = resized.then(async () => {
+        const path = `/proc/${(await tree(pid)).at(-1)}/fd/0`;
+        await once(spawn('stty', ['-F', path, 'rows', String(rows), 'columns', String(columns)]), 'close');
+      });
+      return resized;
     },
     usage: async () => ({ cpuTime: 0, waited: 0, memory: 0, processes: 1 }),
     blockers: async () => [],
