@@ -16,6 +16,8 @@ const maxKnownFiles = 10_000;
 /** A sync that fails with one of these leaves the pages clean. */
 const writeErrors = ['EIO', 'ENOSPC', 'EDQUOT'];
 
+const inodeOf = (fd: number) => fstatSync(fd, { bigint: true }).ino;
+
 /** Guards the files of one file system. */
 export class FailedPages {
   private readonly failures: Pick<WriteFailures, 'mark'>;
@@ -25,8 +27,8 @@ export class FailedPages {
   private readonly drops = new Map<bigint, Promise<void>>();
   /** The latest unfinished drop of each inode. */
   private readonly running = new Map<bigint, Promise<void>>();
-  /** The calls that are under way, with their inode if it was looked up. */
-  private readonly calls = new Map<Promise<unknown>, bigint | undefined>();
+  /** The calls that are under way, with their descriptors. */
+  private readonly calls = new Map<Promise<unknown>, number>();
 
   constructor(failures: Pick<WriteFailures, 'mark'>, drop = (fd: number) => runCooperatively(droppingPages(fd))) {
     this.failures = failures;
@@ -42,25 +44,24 @@ export class FailedPages {
     const mark = this.failures.mark();
     if (mark !== this.mark || this.drops.size > maxKnownFiles) this.drops.clear();
     this.mark = mark;
-    if (mark === undefined) return await this.track(write());
+    if (mark === undefined) return await this.track(write(), fd);
     const file = fstatSync(fd, { bigint: true });
-    return await this.track((this.drops.get(file.ino) ?? this.startDrop(fd, file)).then(write), file.ino);
+    return await this.track((this.drops.get(file.ino) ?? this.startDrop(fd, file)).then(write), fd);
   }
 
   /** Runs a read or truncation, but not during a drop: the kernel keeps a page that is in use or dirty. */
   async using<Result>(fd: number, call: () => Promise<Result>): Promise<Result> {
-    const ino = this.isDropping ? fstatSync(fd, { bigint: true }).ino : undefined;
-    const drop = ino === undefined ? undefined : this.running.get(ino);
-    return await this.track(drop === undefined ? call() : drop.then(call, call), ino);
+    const drop = this.isDropping ? this.running.get(inodeOf(fd)) : undefined;
+    return await this.track(drop === undefined ? call() : drop.then(call, call), fd);
   }
 
-  private track<Result>(call: Promise<Result>, ino?: bigint): Promise<Result> {
-    this.calls.set(call, ino);
+  private track<Result>(call: Promise<Result>, fd: number): Promise<Result> {
+    this.calls.set(call, fd);
     return call.finally(() => this.calls.delete(call));
   }
 
   private startDrop(fd: number, { ino, size }: BigIntStats): Promise<void> {
-    const earlier = [...this.calls].filter(([, file = ino]) => file === ino).map(([call]) => call);
+    const earlier = [...this.calls].filter(([, used]) => inodeOf(used) === ino).map(([call]) => call);
     const dropped = size === 0n ? Promise.resolve() : Promise.allSettled(earlier).then(() => this.drop(fd));
     this.drops.set(ino, dropped);
     this.running.set(ino, dropped);

@@ -205,7 +205,9 @@ export class Journal<Entry> {
   }
 
   private needsNewPages(): boolean {
-    this.hasOldPages &&= hasWriteFailures(fstatSync(this.fd, { bigint: true }).dev);
+    if (!this.hasOldPages) return false;
+    const { dev, size } = fstatSync(this.fd, { bigint: true });
+    this.hasOldPages = size > 0n && hasWriteFailures(dev);
     return this.hasOldPages;
   }
 

@@ -123,7 +123,8 @@ export class DiskTree extends DiskReader implements Tree {
     const apply = async (fd: number) => {
       const before = { stat: seen.get(id) ?? statOf(fd), times: object.times };
       seen.set(id, undefined);
-      const act = () => this.queue.using(fd, () => applyChange(fd, before, change));
+      const set = () => applyChange(fd, before, change);
+      const act = change.size === undefined ? set : () => this.queue.using(fd, set);
       const { stat, times } = await this.withQuota(fd, noGrowth, act);
       const now = this.followCopyUp(object, fd);
       // Nobody has chosen the nanoseconds of the current time.

@@ -101,6 +101,17 @@ it('does not let one file wait for the drop of another', async () => {
   expect(events).toEqual(['drop', 'other', 'slow']);
 });
 
+it('does not let a drop wait for a read of another file that began before it', async () => {
+  const { events, mark, write, read } = guarded();
+  const { lasting, release } = held();
+  const slow = read(openFile(), 'slow', lasting);
+  mark.mockReturnValue('first');
+  await write(openFile(), 'other');
+  release();
+  await slow;
+  expect(events).toEqual(['drop', 'other', 'slow']);
+});
+
 it('refuses the write if the pages cannot be dropped, and tries again for the next', async () => {
   const { events, mark, drop, write } = guarded();
   const fd = openFile();
