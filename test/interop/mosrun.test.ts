@@ -88,7 +88,7 @@ async function pidIn(name: string): Promise<number> {
 /** Simulates a user at a terminal. */
 class Terminal {
   readonly child: ChildProcessWithoutNullStreams;
-  private readonly closed: Promise<unknown>;
+  readonly closed: Promise<unknown>;
   private said = '';
   private at = 0;
 
@@ -573,17 +573,35 @@ describe('a program', () => {
       expect(await exchange(20, slowed)).toBe('20[0]');
     });
 
+    test('receives signals after a broken pipe, and mosrun ends with it', async () => {
+      const program = /* perl */ `my $got = 0; $| = 1; $SIG{PIPE} = "IGNORE"; $SIG{USR1} = sub { $got++ };
+        select undef, undef, undef, 0.01 while print "line\\n";
+        for my $count (0 .. 2) {
+          for (1 .. 1500) { last if $got >= $count; select undef, undef, undef, 0.01 }
+          open my $file, ">", "got-$count-${shell}" or die $!; print $file "$got\\n" }
+        exit 7`;
+      const job = `echo $BASHPID > piped-${shell}; exec ${asSh} perl -e '${program}' 2>&1`;
+      const ended = sh(`(${job}) | head -1; echo \${PIPESTATUS[0]}`);
+      const pid = await pidIn(`piped-${shell}`);
+      for (const count of [0, 1, 2]) {
+        if (count > 0) process.kill(pid, 'SIGUSR1');
+        expect(await pidIn(`got-${count}-${shell}`)).toBe(count);
+      }
+      expect(await ended).toBe('line\n7\n[0]');
+    });
+
     test('sees the last size of a terminal that is resized many times', async () => {
-      // 0x5413 is TIOCGWINSZ.
+      // 0x5413 is TIOCGWINSZ, and 0x5414 TIOCSWINSZ.
       const waits = /* perl */ `my $size = "\\0" x 8; print "up\\n";
-        for (1 .. 150) { ioctl STDIN, 0x5413, $size; last if unpack("S", $size) == 50; select undef, undef, undef, 0.1 }
+        for (1 .. 450) { ioctl STDIN, 0x5413, $size; last if unpack("S", $size) == 50; select undef, undef, undef, 0.1 }
         print unpack("S", $size), " rows\\n"`;
       const terminal = new Terminal(`stty rows 10 columns 80; tty > terminal; exec ${asSh} perl -e '${waits}'`);
       await terminal.shows('up');
-      const resize = 'for rows in $(seq 11 50); do stty -F $(cat terminal) rows $rows; done';
-      expect(await sh(resize)).toBe('[0]');
-      await terminal.shows('50 rows');
-      await terminal.end();
+      const resize = /* perl */ `for my $rows (reverse 50 .. 1550) {
+        my $size = pack "S4", $rows, 80, 0, 0; ioctl STDIN, 0x5414, $size or die $!; select undef, undef, undef, 0.0002 }`;
+      expect(await sh(`perl -e '${resize}' < $(cat terminal)`)).toBe('[0]');
+      await terminal.closed;
+      await terminal.shows('\n50 rows');
     });
   });
 

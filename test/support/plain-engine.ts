@@ -47,7 +47,6 @@ function plainJob(spec: JobSpec, child: ChildProcess): RunningJob {
     );
   });
   if (spec.streams !== 'separate') stderr.resume();
-  let resized = Promise.resolve();
   return {
     ...{ spec, pid, input: stdin, output: stdout, errors: spec.streams === 'separate' ? stderr : undefined, ended },
     async signal(name) {
@@ -69,13 +68,10 @@ function plainJob(spec: JobSpec, child: ChildProcess): RunningJob {
     },
     setLowPriority() {},
     hasNewCode: () => true,
-    resize({ rows, columns }: Window) {
-      // Sizes are set in their order, so that the last one stays.
-      resized = resized.then(async () => {
-        const path = `/proc/${(await tree(pid)).at(-1)}/fd/0`;
-        await once(spawn('stty', ['-F', path, 'rows', String(rows), 'columns', String(columns)]), 'close');
-      });
-      return resized;
+    async resize({ rows, columns }: Window) {
+      const all = await tree(pid);
+      const path = `/proc/${all.at(-1)}/fd/0`;
+      await once(spawn('stty', ['-F', path, 'rows', String(rows), 'columns', String(columns)]), 'close');
     },
     usage: async () => ({ cpuTime: 0, waited: 0, memory: 0, processes: 1 }),
     blockers: async () => [],
