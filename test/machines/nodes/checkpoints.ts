@@ -53,6 +53,8 @@ export function checkpointsWork(nodes: () => ThreeNodes): void {
           60,
           'the job runs on n2',
         );
+        // A job is listed as running before its program has started, and so before flock(1) has the lock.
+        await n1('until [ -s /run/count ]; do sleep 1; done');
         expect(farm(nodes().directory, 'job', 'checkpoint', job.id)).toMatch(/^job 1-\d+-\d+: checkpoint 1, \d/);
         expect(farm(nodes().directory, 'job', 'show', job.id)).toMatch(
           /checkpoint +number 1, \d+ s ago, .* made on n2/,
@@ -66,7 +68,12 @@ export function checkpointsWork(nodes: () => ThreeNodes): void {
           jobs().jobs.find(({ id, node, state }) => id === job.id && node !== 2 && state === 'running');
         const again = await eventually(runsAgain, lostSeconds, 'it runs on another node');
         expect(again.home).toBe(1);
-        expect(await n1('flock -n /run/counting echo free || echo held')).toBe('held');
+        const lock = 'flock -n /run/counting echo free || echo held';
+        expect(await n1(lock), `on n${again.node}`).toBe('held');
+        // A lock is restored in one way on the home node, and in another elsewhere.
+        const other = again.node === 1 ? 'n3' : 'n1';
+        farm(nodes().directory, 'job', 'restart', job.id, '--node', other);
+        expect(await n1(lock), `on ${other}`).toBe('held');
         const countsOn = 'N=$(wc -l < /run/count); until [ $(wc -l < /run/count) -gt $((N + 5)) ]; do sleep 1; done';
         expect(await n1(`${countsOn}; touch /run/counted; wait $P; echo $?; rm /run/counted`, 600)).toBe('0');
         expect(await n1('seq $(wc -l < /run/count) | cmp - /run/count && flock -n /run/counting echo same')).toBe(
