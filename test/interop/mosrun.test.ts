@@ -554,10 +554,10 @@ describe('a program', () => {
     /** Sends USR1 and USR2 to mosrun in each round, and starts the next round once the program has received both. */
     function exchange(rounds: number, prefix: string): Promise<string> {
       const counter = /* perl */ `my $got = 0; $| = 1; $SIG{$_} = sub { $got++ } for "USR1", "USR2"; print "up\\n";
-        for (1 .. ${rounds}) { select undef, undef, undef, 0.001 until $got == 2; $got = 0; print "both\\n" }`;
+        for (1 .. "${rounds}") { select undef, undef, undef, 0.001 until $got == 2; $got = 0; print "both\\n" }`;
       const sender = /* perl */ `my $both = 0; my $pid = open(my $job, "-|") or exec @ARGV; <$job>;
         $SIG{ALRM} = sub { print "a signal was lost after $both rounds"; kill "TERM", $pid; exit 1 };
-        for my $round (1 .. ${rounds}) {
+        for my $round (1 .. "${rounds}") {
           alarm 15; kill "USR1", $pid; 1 for 1 .. $round * 40; kill "USR2", $pid; $both += <$job> eq "both\\n" }
         print $both`;
       return sh(`exec perl -e '${sender}' -- ${prefix} ${asSh} perl -e '${counter}'`);
