@@ -564,7 +564,7 @@ describe('a program', () => {
     }
 
     test('receives both of two signals sent in quick succession', async () => {
-      expect(await exchange(200, '')).toBe('200[0]');
+      expect(await exchange(300, '')).toBe('300[0]');
     });
 
     test('receives a signal that comes while the trap of the last one is ending', async () => {
