@@ -1,11 +1,12 @@
 // Tests killing the NFS workers of `farm serve`, singly and with their server. Runs in a network namespace with a
 // loopback address per node.
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
+import { type ChildProcess, execFileSync, fork, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { text } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -174,6 +175,22 @@ describe.skipIf(lacking !== undefined)(`the NFS processes${lacking === undefined
     server = await serve();
     await until('they ended', () => before.every((pid) => parentOf(pid) === undefined));
     expect(nodesRead()).toMatchObject(all);
+  });
+
+  it('exit without a stack trace when they reply to a server that has ended', async () => {
+    const child = fork(join(top, 'dist/server/nfs-process.js'), {
+      execArgv: [],
+      serialization: 'advanced',
+      stdio: ['ignore', 'inherit', 'pipe', 'ipc'],
+    });
+    child.send({ kind: 'disks' });
+    await once(child, 'message');
+    child.kill('SIGSTOP');
+    child.send({ kind: 'disks' });
+    child.disconnect();
+    await once(child, 'disconnect');
+    child.kill('SIGCONT');
+    expect(await Promise.all([text(child.stderr!), once(child, 'exit')])).toEqual(['', [1, null]]);
   });
 
   it('all exit on server shutdown, even with a node connected', async () => {
