@@ -11,7 +11,7 @@ import { loadParts } from '../../farm/config/features.ts';
 import { socketUnits } from '../../farm/systemd/socket-units.ts';
 import { type ServiceUnits, serviceUnits } from '../../farm/systemd/unit.ts';
 import type { UnitFile } from '../../farm/systemd/unit-file.ts';
-import { installUnits, leftoverUnits, unitsDirectory } from '../../farm/systemd/unit-install.ts';
+import { installedOptions, installUnits, leftoverUnits, unitsDirectory } from '../../farm/systemd/unit-install.ts';
 import type { Feature } from '../../feature.ts';
 import { farmDirectory } from '../options.ts';
 import { farmCommandLine } from '../package.ts';
@@ -43,6 +43,7 @@ export function unitCommand(features: readonly Feature[]): Command {
       const farm = farmOfUnits(command);
       const { units, needless, installRefusal } = await serverUnits(farm, features, options);
       if (options.install === true && installRefusal !== undefined) throw installRefusal;
+      warnOfReturnToRoot(farm, options);
       await deliverUnits(farm, units, options, needless);
       if (options.install === true) console.log('next: farm status, farm log --follow');
     });
@@ -51,6 +52,25 @@ export function unitCommand(features: readonly Feature[]): Command {
 /** Units name the farm by its real path. */
 export function farmOfUnits(command: Command): Farm {
   return loadFarm(realpathSync(farmDirectory(command)));
+}
+
+/** Warns if the unit to be replaced has another user, and the options would give the service to root unasked. */
+function warnOfReturnToRoot({ directory }: Farm, options: UnitOptions): void {
+  const isWritten = options.install === true || options.out !== undefined;
+  if (!isWritten || options.user !== undefined || options.sockets === true) return;
+  const { user, sockets } = installedOptions(directory, options.out);
+  if (user === undefined || user === 'root') return;
+  const again = `--user ${user}${sockets === true ? ' --sockets' : ''}`;
+  printWarnings([
+    {
+      message: `the old farm.service runs as ${user}; without --user or --sockets, the new one runs as root`,
+      hint: `to go back, repeat this command with ${again}; first run ${chownHint(user)}`,
+    },
+  ]);
+}
+
+function chownHint(user: string): string {
+  return `in the farm's directory: chown ${user}: . && chown -R ${user}: farm.yaml images overlays state`;
 }
 
 /** Installs, writes or prints the units, as the options say. */
@@ -136,15 +156,14 @@ async function install(
 /** Refuses to install a service whose user does not exist, or does not own the farm. */
 function assertUserOwnsFarm(user: string, farm: string): void {
   const { uid } = lookUpUserIds(user);
-  const chownHint = `in the farm's directory: chown ${user}: . && chown -R ${user}: farm.yaml images overlays state`;
   if (uid === undefined)
     throw new FarmError(
       'unit.user',
       `this machine has no user ${user}`,
-      `create it with useradd --system ${user}, and then run ${chownHint}`,
+      `create it with useradd --system ${user}, and then run ${chownHint(user)}`,
     );
   const foreign = [farm, stateDirectory(farm)].find((path) => uid !== 0 && statSync(path).uid !== uid);
-  if (foreign !== undefined) throw new FarmError('unit.user', `${foreign} does not belong to ${user}`, chownHint);
+  if (foreign !== undefined) throw new FarmError('unit.user', `${foreign} does not belong to ${user}`, chownHint(user));
 }
 
 /**

@@ -106,8 +106,11 @@ export function isServiceEnabled(farm: string): boolean {
 }
 
 /** Returns the options of `farm unit` with which this farm's service is installed; none if it is not. */
-export function installedOptions(farm: string): { readonly user?: string; readonly sockets?: boolean } {
-  const path = join(unitsDirectory, service);
+export function installedOptions(
+  farm: string,
+  directory = unitsDirectory,
+): { readonly user?: string; readonly sockets?: boolean } {
+  const path = join(directory, service);
   // A user who may not read the unit cannot replace it either.
   const isOwn = unlessError(['EACCES'], () => isUnitOf(realpathSync(farm), path)) === true;
   const text = isOwn ? readFileSync(path, 'utf8') : '';

@@ -2,6 +2,7 @@
 
 import { once } from 'node:events';
 import {
+  appendFileSync,
   chmodSync,
   existsSync,
   mkdirSync,
@@ -163,6 +164,36 @@ describe('a socket unit that the service no longer takes', () => {
   it('is not looked for by the installation of another unit', async () => {
     expect((await install('--backup')).status).toBe(0);
     expect(sockets()).toHaveLength(4);
+  });
+});
+
+describe('a service that runs as another user', () => {
+  const rewrite = async (...words: readonly string[]) =>
+    runCommand(await commandNamed('unit'), top, ['unit', '--out', units(), ...words]);
+  async function giveTo(lines: string): Promise<void> {
+    await rewrite();
+    appendFileSync(join(units(), 'farm.service'), `[Service]\n${lines}\n`);
+  }
+
+  it.each([
+    ['User=farm', 'with --user farm;'],
+    ['User=farm\nSockets=farm.socket', 'with --user farm --sockets;'],
+  ])('is replaced by one of root with a warning, if it has %j', async (lines, options) => {
+    for (const replace of [install, rewrite]) {
+      await giveTo(lines);
+      const { status, stderr } = await replace();
+      expect(status).toBe(0);
+      expect(stderr).toMatch(/^warning: the old farm.service runs as farm; .* runs as root\n/);
+      expect(stderr).toContain(options);
+      expect(await replace()).toMatchObject({ status: 0, stderr: '' });
+    }
+  });
+
+  it('causes no warning if root is asked for, or if the unit is only printed', async () => {
+    await giveTo('User=farm');
+    expect(await runCommand(await commandNamed('unit'), top, ['unit'])).toMatchObject({ status: 0, stderr: '' });
+    expect(await rewrite('--user', 'root')).toMatchObject({ status: 0, stderr: '' });
+    expect(await rewrite()).toMatchObject({ status: 0, stderr: '' });
   });
 });
 
