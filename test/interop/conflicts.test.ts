@@ -1,10 +1,12 @@
 // Follows conflicts through the commands that cause and end them, the status, doctor and the web UI. Needs root.
-import { spawnSync } from 'node:child_process';
-import { appendFileSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { spawn, spawnSync } from 'node:child_process';
+import { appendFileSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { serialize } from 'node:v8';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { openBrowser } from '../support/browser.ts';
-import { command } from '../support/farm-under-test.ts';
+import { command, top } from '../support/farm-under-test.ts';
 import { makeImage } from '../support/made-image.ts';
 import { writeOnNode } from '../support/node-writes.ts';
 import { type SimulatedRoom, simulateRoom } from '../support/simulated-room.ts';
@@ -92,6 +94,19 @@ describe('with a server', { timeout: 180_000 }, () => {
     expect(caused('private', 'revert', 'n3', '--conflicts')).toEqual([]);
     expect(inStatus()).toEqual(['n2 /etc/a.conf']);
   });
+});
+
+/** Needs a kernel with autogroups (sched(7)), which CI has. */
+const lacksAutogroups = !existsSync('/proc/self/autogroup') && process.env['CI'] === undefined;
+
+it.skipIf(lacksAutogroups)("the server's scan lowers the priority of its session", async () => {
+  const report = "process.on('exit', () => console.error(fs.readFileSync('/proc/self/autogroup', 'utf8')))";
+  const args = ['--import', `data:text/javascript,import fs from 'node:fs'; ${report}`];
+  const worker = spawn(process.execPath, [...args, join(top, 'dist/farm/worker.js')], { detached: true });
+  // This directory has no private trees, so the scan ends at once.
+  const input = { directory: join(room.directory, 'overlays'), builtinOverlays: [] };
+  worker.stdin.end(serialize({ name: 'scanForConflicts', input }));
+  expect(await text(worker.stderr)).toMatch(/^\/autogroup-\d+ nice 1\d\s*$/);
 });
 
 describe('without a server', { timeout: 180_000 }, () => {
