@@ -83,12 +83,14 @@ function chosenCuts(): readonly string[] {
     .slice(0, Number(FARM_CUTS));
 }
 
-/** Waits until each of these counts has grown by more than what may have been under way. */
-async function growth(what: string, counts: (witness: Witness) => readonly number[]): Promise<void> {
+/** Waits until each of these counts has grown, by default by more than what may have been under way. */
+async function growth(what: string, counts: (witness: Witness) => readonly number[], by = 2): Promise<void> {
   const before = witnesses.flatMap(counts);
-  await until(what, () => witnesses.flatMap(counts).every((count, index) => count >= before[index]! + 2));
+  await until(what, () => witnesses.flatMap(counts).every((count, index) => count >= before[index]! + by));
 }
 
+/** After a takeover, no reply of the old server is under way. */
+const firstSyncs = () => growth('each writer has synced', (witness) => witness.synced(), 1);
 const writesGoOn = () => growth('all writers go on', (witness) => witness.written());
 const locksGoOn = () =>
   growth('locks are granted', (witness) => [witness.lines('counted').length, witness.lines('refused').length]);
@@ -131,14 +133,17 @@ async function survive({ moves, make }: Cut): Promise<string> {
   const cutAt = performance.now();
   await Promise.all([make(active, passive), moves && passive.prints(/serve\.ready/)]);
   const [readySeconds, readyAt] = [secondsSince(cutAt), performance.now()];
-  await writesGoOn();
-  const resumeSeconds = secondsSince(readyAt);
+  const [syncSeconds, resumeSeconds] = await Promise.all(
+    [firstSyncs(), writesGoOn()].map((done) => done.then(() => secondsSince(readyAt))),
+  );
   await Promise.all([repair(), locksGoOn(), ...witnesses.map((witness) => witness.verify())]);
   expect(turnsSince(beganAt)).toEqual(moves ? [active.name, passive.name] : [active.name]);
   const counted = witnesses.flatMap((witness) => witness.lines('counted'));
   expect(new Set(counted).size).toBe(counted.length);
-  if (moves) expect(resumeSeconds).toBeLessThanOrEqual(30);
-  return `${moves ? 'served' : 'noticed'} after ${readySeconds} s, writes ${resumeSeconds} s later`;
+  // A slow takeover fails its cut, but leaves the room fit for the next.
+  if (moves) expect.soft(resumeSeconds).toBeLessThanOrEqual(30);
+  const writes = `first fsync ${syncSeconds} s later, writes ${resumeSeconds} s later`;
+  return `${moves ? 'served' : 'noticed'} after ${readySeconds} s, ${writes}`;
 }
 
 describe('two servers under Pacemaker', { timeout: 3_600_000 }, () => {

@@ -22,6 +22,7 @@ sub store {
     my ($file, $text) = @_;
     (syswrite($file, $text) // -1) == length $text or die "write: $!\n";
     $file->sync or die "fsync: $!\n";
+    print "synced $path $task\n";
 }
 
 sub content {

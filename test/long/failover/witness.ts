@@ -67,6 +67,11 @@ export class Witness {
     return this.paths.map((path) => Number(this.lines(`wrote ${path}`).at(-1) ?? -1) + 1);
   }
 
+  /** The number of acknowledged fsync calls of each writer. */
+  synced(): readonly number[] {
+    return this.paths.map((path) => this.lines(`synced ${path}`).length);
+  }
+
   /** Reads back from the server all that it has acknowledged. */
   async verify(): Promise<void> {
     const counts = this.written();
