@@ -3,7 +3,7 @@ import { type Ipv4, ipv4 } from '../../src/base/addresses.ts';
 import { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
 import type { Reachability } from '../../src/base/network/tcp-probe.ts';
 import { readTestArguments } from '../../src/protocols/nlm/arguments.ts';
-import type { LockAccessChecks, NlmCaller } from '../../src/protocols/nlm/dependencies.ts';
+import type { LockAccessChecks, LockDependencies, NlmCaller } from '../../src/protocols/nlm/dependencies.ts';
 import { LockService, type LockServiceOptions } from '../../src/protocols/nlm/lock-service.ts';
 import { type LostEntry, LostLocks, readLostEntry } from '../../src/protocols/nlm/lost-locks.ts';
 import { MonitoredClients, type MonitoredEntry, MonitoredRecord } from '../../src/protocols/nlm/monitored.ts';
@@ -99,6 +99,7 @@ export class LockFixture {
   readonly events: { readonly event: string; readonly fields: Readonly<Record<string, unknown>> }[] = [];
   readonly reactions = new Map<Ipv4, Reaction[]>();
   permit: LockAccessChecks['permit'] = () => 'yes';
+  listensAtOnce = true;
   service: LockService;
   private readonly options: Partial<LockServiceOptions>;
 
@@ -168,27 +169,32 @@ export class LockFixture {
     return this.sentCalls.filter(({ to }) => to === client).map(({ what }) => what);
   }
 
-  private start(): LockService {
+  get dependencies(): LockDependencies {
     const checks: LockAccessChecks = {
       admits: (client) => client === one || client === two,
       identify: (handle) => (handle.toString('latin1').startsWith('file ') ? handle.toString('latin1') : undefined),
       permit: (handle, caller, exclusive) => this.permit(handle, caller, exclusive),
     };
     const log = (_level: string, event: string, fields = {}) => void this.events.push({ event, fields });
-    const dependencies = {
+    return {
       callbacks: checks,
       timers: this.timers,
       log,
       call: (call: RemoteCall) => this.call(call),
       probe: async (client: Ipv4) => this.reachability.get(client) ?? 'answered',
     };
-    return new LockService({
-      dependencies,
+  }
+
+  private start(): LockService {
+    const service = new LockService({
+      dependencies: this.dependencies,
       monitored: new MonitoredClients(this.disk.read(), this.disk),
       lost: new LostLocks(this.lostDisk.read(), this.lostDisk),
       firstCookie: 7,
       ...this.options,
     });
+    if (this.listensAtOnce) service.onListening();
+    return service;
   }
 
   private async call(call: RemoteCall): Promise<RemoteReply> {
@@ -215,7 +221,7 @@ export class LockFixture {
   }
 }
 
-function wantedLock(
+export function wantedLock(
   svid: number,
   { handle = Buffer.from('file a'), offset = 0n, length = 10n }: Partial<NlmLock>,
 ): NlmLock {

@@ -1,6 +1,7 @@
 // Keeps a client's lock calls in order while one waits for a disk. An UNLOCK or CANCEL that overtook its LOCK would
 // leave a lock that nobody releases.
 
+import type { Ipv4 } from '../../base/addresses.ts';
 import { whenReady } from '../../base/disk/waiting-call.ts';
 import type { Eventually } from '../../tree/tree.ts';
 import { requesterOf } from '../nfs/request.ts';
@@ -10,6 +11,12 @@ import type { Caller } from '../rpc/program.ts';
 export class CallOrder {
   /** For each client with a waiting call, a promise that resolves when its last call has taken effect. */
   private readonly waiting = new Map<string, Promise<void>>();
+  private readonly onWait: (client: Ipv4, handled: Promise<void>) => void;
+
+  /** `onWait` is told of each call that must wait. Its promise never rejects. */
+  constructor(onWait: CallOrder['onWait']) {
+    this.onWait = onWait;
+  }
 
   /** Runs `act`, which takes effect before it returns, after the client's earlier calls. */
   run(caller: Caller, act: () => Eventually<Body>): Eventually<Body> {
@@ -23,6 +30,7 @@ export class CallOrder {
     };
     const last = started.then(forget, forget);
     this.waiting.set(client, last);
+    this.onWait(client, last);
     return started.then(({ body }) => body);
   }
 }

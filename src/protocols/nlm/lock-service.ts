@@ -5,7 +5,7 @@ import { fullBudget, type LogBudget, spendToken } from '../../base/log-budget.ts
 import type { Caller } from '../rpc/program.ts';
 import { extentOf, rangeOf } from './byte-ranges.ts';
 import type { GrantCallback, LockDependencies, NlmCaller } from './dependencies.ts';
-import { GracePeriod, gracePeriodMs } from './grace.ts';
+import { GracePeriod, gracePeriodMs, ReclaimableLocks } from './grace.ts';
 import { callbackOf, GrantNotifier } from './grant-notifier.ts';
 import type { FileIdentity, LockLimits, LockRequest } from './lock.ts';
 import { LockTable } from './lock-table.ts';
@@ -27,7 +27,7 @@ export interface LockServiceOptions {
   readonly lost: LostLocks;
   /** First callback cookie. Should differ after each restart. */
   readonly firstCookie: number;
-  /** Length of the grace period, in milliseconds. */
+  /** Shortest length of the grace period, in milliseconds. */
   readonly graceTime?: number | undefined;
   readonly limits?: LockLimits;
   readonly shareLimits?: ShareLimits;
@@ -42,13 +42,14 @@ export class LockService {
   private readonly restartNotifier: RestartNotifier;
   private readonly revoker: LockRevoker;
   private readonly grace: GracePeriod;
+  private readonly reclaimable: ReclaimableLocks;
   /** Clients that had no locks at the last sweep. */
   private idle: ReadonlySet<Ipv4> = new Set();
   /** Rate limit for `nlm.full` warnings. */
   private limitLogBudget: LogBudget;
-  private readonly cancels = new Set<() => void>();
+  private cancelSweep: () => void;
 
-  /** Notifies previous lock holders of the restart and, if there are any, starts the grace period. */
+  /** Notifies previous lock holders of the restart. If there are any, only reclaims are granted at first. */
   constructor({
     dependencies,
     monitored,
@@ -68,13 +69,21 @@ export class LockService {
     this.restartNotifier = new RestartNotifier(dependencies, monitored.state, (client) => this.onNotified(client));
     const clients = [...monitored.clients];
     const holders = clients.filter(({ holds }) => holds).map(({ client }) => client);
-    this.grace = new GracePeriod(holders);
-    if (!this.grace.isOver) {
-      dependencies.log('info', 'nlm.grace', { clients: holders.length, seconds: wait / 1000 });
-      this.schedule(wait, () => this.endGrace());
-    }
+    this.grace = new GracePeriod(holders, dependencies.timers, wait, (awaited) => this.onGraceOver(awaited));
+    this.reclaimable = new ReclaimableLocks(holders);
+    if (!this.grace.isOver) dependencies.log('info', 'nlm.grace', { clients: holders.length, seconds: wait / 1000 });
     for (const { client, server } of clients) this.restartNotifier.notify(client, server);
-    this.schedule(sweepIntervalMs, () => this.sweep());
+    this.cancelSweep = dependencies.timers.after(sweepIntervalMs, () => this.sweep());
+  }
+
+  /** Starts the clock of the grace period, since reclaims can arrive now. */
+  onListening(): void {
+    this.grace.begin();
+  }
+
+  /** Takes note of a call that waits for a disk until `handled` resolves. */
+  onWaitingCall(client: Ipv4, handled: Promise<void>): void {
+    this.grace.extendDuring(client, handled);
   }
 
   /** NSM state number of the server. */
@@ -112,17 +121,16 @@ export class LockService {
     if (typeof request === 'string') return request;
     const permit = this.dependencies.callbacks.permit(lock.handle, caller, exclusive);
     if (permit !== 'yes') return refusals[permit];
-    const denial = this.grace.denialStatus(caller.client, reclaim);
-    if (denial !== undefined) return denial;
     this.renew(caller.client);
-    if (this.isFenced(caller, request.file)) return 'DENIED_NOLOCKS';
-    // Clients repeat a request that gets this status, so the program waits instead of failing.
-    if (this.revoker.makeWayFor(request) === 'later') return 'DENIED_GRACE_PERIOD';
+    const denial = reclaim ? this.reclaimDenial(request) : this.newLockDenial(request);
+    if (denial !== undefined) return denial;
     const callback = block && !reclaim ? callbackOf(caller, lock, how.asynchronous) : undefined;
     const { outcome, grants } = this.table.lock(request, callback);
     this.grantNotifier.notify(grants);
     if (outcome === 'denied') return 'DENIED';
     if (outcome === 'full') return this.denyOverLimit(caller.client);
+    if (reclaim) this.grace.extendFor(caller.client);
+    else this.reclaimable.recordNewLock(request);
     this.revoker.leases.begin(caller.client, caller.server);
     const status = outcome === 'granted' ? 'GRANTED' : 'BLOCKED';
     const persisted = how.monitored ? this.monitored.hold(caller.client, caller.server) : undefined;
@@ -185,6 +193,7 @@ export class LockService {
   /** Records that a client has made a call, of any protocol. */
   renew(client: Ipv4): void {
     this.revoker.leases.renew(client);
+    this.restartNotifier.onCall(client);
   }
 
   /** Returns true if the caller must not change or lock `file`, because it acts under a revoked lock. */
@@ -212,10 +221,27 @@ export class LockService {
   }
 
   close(): void {
-    for (const cancel of this.cancels) cancel();
+    this.cancelSweep();
+    this.grace.close();
     this.revoker.leases.close();
     this.grantNotifier.close();
     this.restartNotifier.close();
+  }
+
+  private newLockDenial(request: LockRequest): NlmStatus | undefined {
+    if (!this.grace.isOver) return 'DENIED_GRACE_PERIOD';
+    if (this.revoker.isFenced(request.owner.client, request.uid, request.file)) return 'DENIED_NOLOCKS';
+    // Clients repeat a request that gets this status, so the program waits instead of failing.
+    return this.revoker.makeWayFor(request) === 'later' ? 'DENIED_GRACE_PERIOD' : undefined;
+  }
+
+  /** Linux does not tell a program that its reclaim was denied, so its user is fenced. */
+  private reclaimDenial(request: LockRequest): NlmStatus | undefined {
+    if (this.revoker.isLost(request)) return 'DENIED_NOLOCKS';
+    if (this.table.isHeld(request)) return undefined;
+    if (this.reclaimable.includes(request) && this.table.test(request) === undefined) return undefined;
+    this.revoker.reclaimDenied(request);
+    return 'DENIED';
   }
 
   private toLockRequest(caller: NlmCaller, lock: NlmLock, exclusive: boolean, state: number): LockRequest | NlmStatus {
@@ -260,11 +286,11 @@ export class LockService {
   }
 
   private onNotified(client: Ipv4): void {
+    this.grace.extendFor(client);
     if (!this.monitored.holds(client)) this.forget(client);
   }
 
-  private endGrace(): void {
-    const holders = this.grace.end();
+  private onGraceOver(holders: readonly Ipv4[]): void {
     const others = holders.filter((client) => this.table.used(client).held === 0);
     this.dependencies.log('info', 'nlm.grace-over', { reclaimed: holders.length - others.length, others });
     for (const client of others) {
@@ -277,11 +303,11 @@ export class LockService {
   private sweep(): void {
     const idle = [...this.monitored.clients].filter(({ client, holds }) => {
       const { held, waiting } = this.table.used(client);
-      return holds && held + waiting === 0 && !this.grace.mayReclaim(client);
+      return holds && held + waiting === 0 && !this.grace.awaits(client);
     });
     for (const { client } of idle) if (this.idle.has(client)) this.forget(client);
     this.idle = new Set(idle.map(({ client }) => client));
-    this.schedule(sweepIntervalMs, () => this.sweep());
+    this.cancelSweep = this.dependencies.timers.after(sweepIntervalMs, () => this.sweep());
   }
 
   private forget(client: Ipv4): void {
@@ -295,14 +321,6 @@ export class LockService {
 
   private logWriteError(client: Ipv4, error: unknown): void {
     this.dependencies.log('error', 'nlm.unkept', { client, error: errorMessage(error) });
-  }
-
-  private schedule(wait: number, run: () => void): void {
-    const cancel = this.dependencies.timers.after(wait, () => {
-      this.cancels.delete(cancel);
-      run();
-    });
-    this.cancels.add(cancel);
   }
 }
 

@@ -1,7 +1,7 @@
 // The table of held and blocked byte-range locks (C702 11.2, fcntl(2)).
 
 import type { Ipv4 } from '../../base/addresses.ts';
-import { type HeldRange, type LockKind, overlap } from './byte-ranges.ts';
+import { type HeldRange, type LockKind, overlap, sameRange } from './byte-ranges.ts';
 import { HeldLocks } from './held-locks.ts';
 import {
   type Conflict,
@@ -60,6 +60,12 @@ export class LockTable<Callback> {
   /** Returns the latest request of an owner whose lock conflicts, if any. */
   holderOf(request: LockRequest): LockRequest | undefined {
     return this.files.get(request.file)?.locks.findHolder(request);
+  }
+
+  /** Returns true if the owner has this lock already. */
+  isHeld(request: LockRequest): boolean {
+    const [part] = this.files.get(request.file)?.locks.within(request) ?? [];
+    return part?.exclusive === request.exclusive && sameRange(part, request);
   }
 
   /** Returns the locked ranges of matching owners. */

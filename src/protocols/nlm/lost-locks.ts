@@ -1,5 +1,6 @@
-// Persists revoked locks that their clients still believe they hold. While there is one, its user is fenced on that
-// client: a lock often guards other files than the locked one, as Firefox's .parentlock guards a whole profile.
+// Persists the locks that were revoked or reclaimed too late, and that their clients still believe they hold. While there
+// is one, its user is fenced on that client: a lock often guards other files than the locked one, as Firefox's
+// .parentlock guards a whole profile.
 import type { Ipv4 } from '../../base/addresses.ts';
 import { type Fields, integer, matchingText, text } from '../../base/fields.ts';
 import { enumOf, objectSchema } from '../../base/schema.ts';
@@ -62,6 +63,19 @@ export class LostLocks {
     return this.of(client).some((lost) => lost.uid === undefined || lost.uid === uid || lost.file === file);
   }
 
+  /** Returns true if the owner has lost a part of this range. */
+  overlaps(request: LostLock): boolean {
+    return this.of(request.owner.client).some((lost) => isSameLock(lost, request));
+  }
+
+  /** Adds a lock that another client may hold already. Throws as `unlock`. */
+  addUnreclaimed(lock: LostLock): void {
+    const { client } = lock.owner;
+    if (this.of(client).length >= defaultLockLimits.perClient) return;
+    this.set(client, [...this.of(client), lock]);
+    this.store.append(entryOf('lost', lock));
+  }
+
   /** Returns when the locks are on disk. Throws the store's errors, and then fences nobody. */
   add(client: Ipv4, locks: readonly LostLock[]): void {
     this.store.compact([...this.entries(), ...locks.map((lock) => entryOf('lost', lock))]);
@@ -86,11 +100,9 @@ export class LostLocks {
   /** Returns true if anything changed. */
   private subtract(request: LostLock): boolean {
     const { client } = request.owner;
-    const isUnlocked = (lost: LostLock): boolean =>
-      lost.file === request.file && sameOwner(lost.owner, request.owner) && overlap(lost, request);
+    if (!this.overlaps(request)) return false;
     const before = this.of(client);
-    if (!before.some(isUnlocked)) return false;
-    const after = before.flatMap((lost) => (isUnlocked(lost) ? outside(lost, request) : [lost]));
+    const after = before.flatMap((lost) => (isSameLock(lost, request) ? outside(lost, request) : [lost]));
     if (after.length > Math.max(before.length, defaultLockLimits.perClient)) return false;
     this.set(client, after);
     return true;
@@ -108,6 +120,11 @@ export class LostLocks {
   private entries(): readonly LostEntry[] {
     return [...this.byClient.values()].flat().map((lock) => entryOf('lost', lock));
   }
+}
+
+/** Returns true if the two have file, owner and some bytes in common. */
+function isSameLock(one: LostLock, other: LostLock): boolean {
+  return one.file === other.file && sameOwner(one.owner, other.owner) && overlap(one, other);
 }
 
 /** Returns the parts of `lock` before and after `range`. */

@@ -59,7 +59,7 @@ function proceduresOf(
 ): readonly (Procedure | undefined)[] {
   const toNlmCaller = (caller: Caller): NlmCaller => ({ ...caller, server, version });
   const table: (Procedure | undefined)[] = [nullProcedure];
-  const order = new CallOrder();
+  const order = new CallOrder((client, handled) => service.onWaitingCall(client, handled));
   const define = (name: keyof typeof nlmProcedures, once: boolean, run: Procedure['run']) => {
     // Use a fresh reader, since a call that waits for its tree is decoded again.
     table[nlmProcedures[name]] = {

@@ -7,9 +7,13 @@ const retryDelaysMs = [1000, 2000, 4000, 8000, 15_000, 30_000] as const;
 const maxRetryDelayMs = 60_000;
 /** As in sm-notify(8). A machine that is down for longer boots without locks. */
 const notifyTimeoutMs = 900_000;
+/** After so many, the next attempt is more than a few seconds away. */
+const quickAttempts = 3;
 
 interface Notice {
   readonly server: Ipv4;
+  /** True if the client has called meanwhile. If it does not answer now, it has no status monitor. */
+  readonly isRepeat: boolean;
   readonly since: number;
   attempts: number;
   cancel: (() => void) | undefined;
@@ -20,6 +24,8 @@ export class RestartNotifier {
   private readonly state: number;
   private readonly onDone: (client: Ipv4) => void;
   private readonly notices = new Map<Ipv4, Notice>();
+  /** Clients that have not answered and may be unplugged, with the server's address for each. */
+  private readonly absent = new Map<Ipv4, Ipv4>();
 
   /** `onDone` is called when a notification succeeds or times out. */
   constructor(dependencies: LockDependencies, state: number, onDone: (client: Ipv4) => void) {
@@ -28,10 +34,17 @@ export class RestartNotifier {
     this.onDone = onDone;
   }
 
-  notify(client: Ipv4, server: Ipv4): void {
-    const notice: Notice = { server, since: this.dependencies.timers.now(), attempts: 0, cancel: undefined };
+  notify(client: Ipv4, server: Ipv4, isRepeat = false): void {
+    this.stop(client);
+    const notice: Notice = { server, isRepeat, since: this.dependencies.timers.now(), attempts: 0, cancel: undefined };
     this.notices.set(client, notice);
     void this.attempt(client, notice);
+  }
+
+  /** Notifies a client that is back at once, even after the timeout: it still believes that it holds its locks. */
+  onCall(client: Ipv4): void {
+    const server = this.absent.get(client);
+    if (server !== undefined) this.notify(client, server, true);
   }
 
   isPending(client: Ipv4): boolean {
@@ -41,10 +54,12 @@ export class RestartNotifier {
   stop(client: Ipv4): void {
     this.notices.get(client)?.cancel?.();
     this.notices.delete(client);
+    this.absent.delete(client);
   }
 
   close(): void {
     for (const client of [...this.notices.keys()]) this.stop(client);
+    this.absent.clear();
   }
 
   private async attempt(client: Ipv4, notice: Notice): Promise<void> {
@@ -63,6 +78,8 @@ export class RestartNotifier {
       args: (writer) => writeStateChange(writer, { name: server, state }),
     });
     if (this.notices.get(client) !== notice) return;
+    if (reply.kind === 'answered') this.absent.delete(client);
+    else if (!notice.isRepeat && notice.attempts >= quickAttempts) this.absent.set(client, server);
     const timedOut = dependencies.timers.now() - notice.since >= notifyTimeoutMs;
     if (reply.kind === 'answered' || timedOut) {
       this.notices.delete(client);

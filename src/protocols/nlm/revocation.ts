@@ -50,6 +50,22 @@ export class LockRevoker {
     return this.lost.isFenced(client, uid, file);
   }
 
+  isLost(request: LockRequest): boolean {
+    return this.lost.overlaps(request);
+  }
+
+  /** Fences the user, also if that cannot be recorded. */
+  reclaimDenied(request: LockRequest): void {
+    const { owner, uid, file } = request;
+    const { client } = owner;
+    if (!this.isFenced(client, uid, file)) this.log('warn', 'nlm.unreclaimed', { client, uid });
+    try {
+      this.lost.addUnreclaimed(request);
+    } catch (error) {
+      this.log('error', 'nlm.unkept', { client, error: errorMessage(error) });
+    }
+  }
+
   unlocked(request: LockRequest): void {
     this.changeLost(request.owner.client, () => this.lost.unlock(request));
   }

@@ -39,7 +39,7 @@ interface LocksOptions {
   readonly timers?: Timers;
   /** Client for callbacks; replaceable in tests. */
   readonly caller?: RpcClient;
-  /** Length of the grace period, in milliseconds. */
+  /** Shortest length of the grace period, in milliseconds. */
   readonly graceTime?: number;
 }
 
@@ -163,6 +163,7 @@ export async function startLockServer(options: LockServerOptions): Promise<LockS
   try {
     await start(nlm(service, dependencies, address), { name: 'nlm', port: nlmPort, privileged });
     await start(statd(service), { name: 'nsm', port: nsmPort });
+    service.onListening();
     return { name: 'locks', sockets: started.flatMap(({ sockets }) => sockets), mappings, close };
   } catch (error) {
     await close();

@@ -10,7 +10,7 @@ import { one, two } from '../../support/lock-fixture.ts';
 
 /** Starts a LOCK of client `one` that waits for a disk, and then ends with `outcome`. */
 function waitingLock(outcome: () => Eventually<Body> = () => voidBody) {
-  const order = new CallOrder();
+  const order = new CallOrder(() => {});
   const effects: string[] = [];
   const run = (client: Ipv4, act: () => Eventually<Body>) =>
     order.run({ client, port: 700, transport: 'tcp', credential: { flavor: 'none' } }, act);

@@ -1,0 +1,209 @@
+// Locks across a restart of a slow server, or with a slow client: the length of the grace period, and late reclaims.
+import { beforeEach, describe, expect, it } from 'vitest';
+import type { Ipv4 } from '../../../src/base/addresses.ts';
+import { ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
+import { NotReady } from '../../../src/base/disk/waiting-call.ts';
+import { gracePeriodMs } from '../../../src/protocols/nlm/grace.ts';
+import { nlmProcedures } from '../../../src/protocols/nlm/nlm.ts';
+import { nlm } from '../../../src/protocols/nlm/procedures.ts';
+import { readStatusResult } from '../../../src/protocols/nlm/results.ts';
+import { LockFixture, one, server, two, wantedLock } from '../../support/lock-fixture.ts';
+import { writeLockArguments } from '../../support/nlm-client-codec.ts';
+import { settle } from '../../support/virtual-timers.ts';
+
+const reclaim = { reclaim: true } as const;
+const fileB = { handle: Buffer.from('file b') };
+const hourMs = 3_600_000;
+
+let locks: LockFixture;
+
+beforeEach(async () => {
+  locks = new LockFixture();
+  locks.uid = 1001;
+  expect(await locks.lock(one, 1)).toBe('GRANTED');
+  expect(await locks.lock(two, 1, fileB)).toBe('GRANTED');
+});
+
+const logged = (name: string) => locks.events.filter(({ event }) => event === name).map(({ fields }) => fields);
+const isGraceOver = (): boolean => logged('nlm.grace-over').length > 0;
+const isFenced = (): boolean => locks.service.isFenced(locks.caller(one), 'file z');
+
+/** Returns a function that sends LOCK through the RPC program, which lets calls wait for a disk. */
+function rpcLock(): (client: Ipv4, isReclaim: boolean) => Promise<string> {
+  const procedures = nlm(locks.service, locks.dependencies, server).versions.get(4);
+  return async (client, isReclaim) => {
+    const [call, reply] = [new ByteWriter(), new ByteWriter()];
+    const args = { cookie: Buffer.alloc(0), block: false, exclusive: true, state: 1, lock: wantedLock(1, {}) };
+    writeLockArguments(call, 4, { ...args, reclaim: isReclaim });
+    const body = await procedures?.[nlmProcedures.LOCK]?.run(locks.caller(client), new ByteReader(call.bytes()));
+    body?.encode(reply);
+    return readStatusResult(new ByteReader(reply.bytes())).status;
+  };
+}
+
+/** Makes all calls wait, as for a tree whose journal is being read. */
+function stallDisk(milliseconds: number): void {
+  const { promise, resolve } = deferred();
+  locks.permit = () => {
+    throw new NotReady(promise);
+  };
+  locks.timers.after(milliseconds, () => {
+    locks.permit = () => 'yes';
+    resolve();
+  });
+}
+
+function deferred(): { readonly promise: Promise<void>; readonly resolve: () => void } {
+  let resolve = (): void => {};
+  const promise = new Promise<void>((done) => {
+    resolve = done;
+  });
+  return { promise, resolve };
+}
+
+describe('the grace period', () => {
+  it('lasts while the holders wait for a disk, so that a rival who was first does not get the lock', async () => {
+    locks.restart();
+    stallDisk(2 * gracePeriodMs);
+    const lock = rpcLock();
+    const replies = Promise.all([lock(two, false), lock(one, true)]);
+    await locks.timers.pass(2 * gracePeriodMs);
+    expect(await replies).toEqual(['DENIED_GRACE_PERIOD', 'GRANTED']);
+    await locks.timers.pass(20_000);
+    expect(await lock(two, false)).toBe('DENIED');
+  });
+
+  it('ends on time if each call waits only briefly', async () => {
+    locks.restart();
+    const lock = rpcLock();
+    for (let waited = 0; waited < gracePeriodMs; waited += 2000) {
+      stallDisk(2000);
+      void lock(two, false);
+      await locks.timers.pass(2000);
+    }
+    expect(isGraceOver()).toBe(true);
+  });
+
+  it('ends after five minutes if a disk hangs', async () => {
+    locks.restart();
+    stallDisk(hourMs);
+    void rpcLock()(one, true);
+    await locks.timers.pass(295_000);
+    expect(isGraceOver()).toBe(false);
+    await locks.timers.pass(5000);
+    expect(isGraceOver()).toBe(true);
+  });
+
+  it('lasts while reclaims keep coming', async () => {
+    locks.restart();
+    for (let number = 0; number < 10; number++) {
+      await locks.timers.pass(14_000);
+      expect(await locks.lock(two, 1)).toBe('DENIED_GRACE_PERIOD');
+      expect(await locks.lock(one, 1, { offset: BigInt(20 * number), ...reclaim })).toBe('GRANTED');
+    }
+  });
+
+  it('begins only when the server listens', async () => {
+    locks.listensAtOnce = false;
+    locks.restart();
+    await locks.timers.pass(hourMs);
+    locks.service.onListening();
+    await locks.timers.pass(gracePeriodMs - 1);
+    expect(isGraceOver()).toBe(false);
+    await locks.timers.pass(1);
+    expect(isGraceOver()).toBe(true);
+  });
+
+  it('leaves time to a holder that is back at its very end', async () => {
+    locks.reacts(one, 'unreachable');
+    locks.restart();
+    await locks.timers.pass(gracePeriodMs - 1000);
+    locks.reacts(one, 'GRANTED');
+    locks.service.renew(one);
+    await locks.timers.pass(15_000);
+    expect(logged('nlm.notified')).toContainEqual({ client: one });
+    expect(isGraceOver()).toBe(false);
+  });
+});
+
+describe('a reclaim after the grace period', () => {
+  beforeEach(async () => {
+    locks.restart();
+    await locks.timers.pass(hourMs);
+  });
+
+  it('is granted if no other client has locked the file, and survives the next restart', async () => {
+    await locks.lock(two, 1, fileB);
+    await locks.lock(one, 2, { offset: 100n });
+    expect(await locks.lock(one, 1, reclaim)).toBe('GRANTED');
+    expect(await locks.lock(two, 1)).toBe('DENIED');
+    locks.restart();
+    expect(await locks.lock(one, 1, reclaim)).toBe('GRANTED');
+    expect(isFenced()).toBe(false);
+  });
+
+  it('is granted beside shared locks if it is shared', async () => {
+    await locks.lock(two, 1, { exclusive: false });
+    expect(await locks.lock(one, 1, { exclusive: false, ...reclaim })).toBe('GRANTED');
+  });
+
+  it('is granted again if it is repeated while a rival waits', async () => {
+    await locks.lock(one, 1, reclaim);
+    expect(await locks.lock(two, 1, { block: true })).toBe('BLOCKED');
+    expect(await locks.lock(one, 1, reclaim)).toBe('GRANTED');
+    expect(isFenced()).toBe(false);
+  });
+
+  it.for(['holds', 'has held'])('fences its user until he unlocks, if a rival %s the lock', async (tense) => {
+    await locks.lock(two, 1);
+    if (tense === 'has held') locks.unlock(two, 1);
+    expect(await locks.lock(one, 1, reclaim)).toBe('DENIED');
+    expect(await locks.lock(one, 1, reclaim)).toBe('DENIED_NOLOCKS');
+    expect(logged('nlm.unreclaimed')).toEqual([{ client: one, uid: 1001 }]);
+    locks.restart();
+    expect(isFenced()).toBe(true);
+    await locks.timers.pass(gracePeriodMs);
+    locks.unlock(one, 1);
+    expect(isFenced()).toBe(false);
+  });
+
+  it('still gets the other locks of a fenced user', async () => {
+    await locks.lock(two, 1);
+    await locks.lock(one, 1, reclaim);
+    expect(await locks.lock(one, 2, { ...fileB, ...reclaim })).toBe('GRANTED');
+  });
+
+  it('is denied once the server has forgotten which files were locked', async () => {
+    for (let number = 0; number <= 16_384; number++) {
+      const file = { handle: Buffer.from(`file ${number}`) };
+      await locks.lock(two, 1, file);
+      locks.unlock(two, 1, file);
+    }
+    expect(await locks.lock(one, 1, reclaim)).toBe('DENIED');
+    expect(isFenced()).toBe(true);
+  });
+});
+
+describe('a holder that could not be notified', () => {
+  beforeEach(async () => {
+    locks.reacts(one, 'unreachable');
+    locks.restart();
+    await locks.timers.pass(hourMs);
+  });
+
+  it('is notified at its first call', async () => {
+    locks.reacts(one, 'GRANTED');
+    locks.service.renew(one);
+    await settle();
+    expect(logged('nlm.notified')).toContainEqual({ client: one });
+    expect(await locks.lock(one, 1, reclaim)).toBe('GRANTED');
+  });
+
+  it('is left alone if it calls but never answers', async () => {
+    for (let hours = 0; hours < 3; hours++) {
+      locks.service.renew(one);
+      await locks.timers.pass(hourMs);
+    }
+    expect(logged('nlm.unnotified')).toHaveLength(2);
+  });
+});
