@@ -33,12 +33,12 @@ export class Witness {
     this.paths = [`/mnt/${name}`, `/home/${name}`];
   }
 
-  /** Mounts as a booted node does, takes a lock for good, and begins to write. */
+  /** Mounts as a booted node does, takes a lock for good, and begins to write. The console shows lockd's warnings. */
   async begin(): Promise<void> {
     const root = `/minimal/${readlinkSync(join(sharedImages, 'minimal/current'))}`;
     const options = 'vers=3,proto=tcp,mountproto=tcp,port=2049,mountport=2049,hard';
     await this.guest.run(
-      `hostname ${this.name} && mkdir -p /run/rpcbind && rpcbind && rpc.statd --no-notify &&
+      `dmesg -n 5 && hostname ${this.name} && mkdir -p /run/rpcbind && rpcbind && rpc.statd --no-notify &&
       mount -t nfs -o ${options},nolock 10.11.0.1:${root} /mnt && mount -t nfs -o ${options} 10.11.0.1:/home /home`,
       180,
     );
