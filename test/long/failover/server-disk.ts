@@ -75,8 +75,7 @@ export function writeAdditions(directory: string, system: ServerSystem): void {
   put('etc/default/sbd', 'SBD_WATCHDOG_DEV=/dev/watchdog\nSBD_WATCHDOG_TIMEOUT=120\nSBD_SYNC_RESOURCE_STARTUP=yes\n');
   // QEMU translates anew what a JIT compiler writes.
   const service = ['StandardOutput=journal+console', 'TimeoutStartSec=300', 'Environment=NODE_OPTIONS=--jitless'];
-  // Emulated, Pacemaker's monitors take half of the only CPU. With much less than a quarter, they would time out.
-  put('etc/systemd/system/farm.service.d/test.conf', `[Service]\n${service.join('\n')}\nCPUWeight=300\n`);
+  put('etc/systemd/system/farm.service.d/test.conf', `[Service]\n${service.join('\n')}\n`);
   for (const unit of [...maskedUnits, ...masked, 'timers.target'])
     symlinkSync('/dev/null', at(`etc/systemd/system/${unit}`));
   for (const name of readdirSync(join(root, 'usr/lib/systemd/system-generators')))
