@@ -3,6 +3,7 @@ import { type Ipv4, ipv4 } from '../../src/base/addresses.ts';
 import { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
 import type { Reachability } from '../../src/base/network/tcp-probe.ts';
 import { readTestArguments } from '../../src/protocols/nlm/arguments.ts';
+import type { RemoteCall, RemoteReply } from '../../src/protocols/nlm/calls/remote-call.ts';
 import type { LockAccessChecks, LockDependencies, NlmCaller } from '../../src/protocols/nlm/dependencies.ts';
 import { LockService, type LockServiceOptions } from '../../src/protocols/nlm/lock-service.ts';
 import { type LostEntry, LostLocks, readLostEntry } from '../../src/protocols/nlm/lost-locks.ts';
@@ -15,7 +16,6 @@ import {
   nlmProgram,
 } from '../../src/protocols/nlm/nlm.ts';
 import { nsmProgram, readStateChange } from '../../src/protocols/nlm/nsm.ts';
-import type { RemoteCall, RemoteReply } from '../../src/protocols/nlm/remote-call.ts';
 import { writeStatusResult } from '../../src/protocols/nlm/results.ts';
 import { VirtualTimers } from './virtual-timers.ts';
 

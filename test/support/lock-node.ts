@@ -4,6 +4,7 @@ import type { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
 import type { Log } from '../../src/base/log.ts';
 import type { Service } from '../../src/base/service.ts';
 import { readTestArguments, writeTestArguments } from '../../src/protocols/nlm/arguments.ts';
+import { openRpcClient } from '../../src/protocols/nlm/calls/rpc-client.ts';
 import {
   type LockArguments,
   type NlmLock,
@@ -16,7 +17,6 @@ import {
 } from '../../src/protocols/nlm/nlm.ts';
 import { nsmProcedures, nsmProgram, readStateChange, type StateChange } from '../../src/protocols/nlm/nsm.ts';
 import { readStatusResult, writeStatusResult } from '../../src/protocols/nlm/results.ts';
-import { openRpcClient } from '../../src/protocols/nlm/rpc-client.ts';
 import { mappingsOf } from '../../src/protocols/rpc/portmap/mappings.ts';
 import { portmap } from '../../src/protocols/rpc/portmap/program.ts';
 import {

@@ -4,9 +4,9 @@ import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import type { Reachability } from '../../base/network/tcp-probe.ts';
 import type { Caller } from '../rpc/program.ts';
+import type { RemoteCall, RemoteReply } from './calls/remote-call.ts';
 import type { FileIdentity } from './lock.ts';
 import type { NlmVersion } from './nlm.ts';
-import type { RemoteCall, RemoteReply } from './remote-call.ts';
 
 export interface LockAccessChecks {
   /**

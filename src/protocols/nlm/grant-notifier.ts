@@ -2,11 +2,11 @@
 import type { Ipv4 } from '../../base/addresses.ts';
 import { WireError } from '../../base/errors.ts';
 import { writeTestArguments } from './arguments.ts';
+import type { RemoteCall, RemoteReply } from './calls/remote-call.ts';
 import type { GrantCallback, LockDependencies, NlmCaller } from './dependencies.ts';
 import type { Grant } from './lock.ts';
 import type { LockTable } from './lock-table.ts';
 import { type NlmLock, type NlmStatus, nlmProcedures, nlmProgram } from './nlm.ts';
-import type { RemoteCall, RemoteReply } from './remote-call.ts';
 import { readStatusResult } from './results.ts';
 
 /** An unreachable client retries its request anyway; Linux does so every 30 s. */

@@ -11,12 +11,12 @@ import { type Mapping, mappingsOf, portmapPort } from '../rpc/portmap/mappings.t
 import type { Program } from '../rpc/program.ts';
 import { ReplyCache } from '../rpc/reply-cache.ts';
 import { type RpcServerOptions, type RpcService, startRpcServer } from '../rpc/server.ts';
+import { openRpcClient, type RpcClient } from './calls/rpc-client.ts';
 import type { LockAccessChecks, LockDependencies, Timers } from './dependencies.ts';
 import { LockService } from './lock-service.ts';
 import { type LostEntry, LostLocks, readLostEntry } from './lost-locks.ts';
 import { MonitoredClients, MonitoredRecord, readMonitoredEntry } from './monitored.ts';
 import { nlm } from './procedures.ts';
-import { openRpcClient, type RpcClient } from './rpc-client.ts';
 import { statd } from './statd.ts';
 
 /**

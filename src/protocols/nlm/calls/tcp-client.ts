@@ -1,9 +1,9 @@
 // RPC client transport over TCP, with one connection per call (RFC 5531 11).
 import { randomInt } from 'node:crypto';
 import { connect } from 'node:net';
-import { errorMessage, WireError } from '../../base/errors.ts';
-import { decodeReply, encodeCall } from '../rpc/client-message.ts';
-import { lastFragment, RecordReader } from '../rpc/record.ts';
+import { errorMessage, WireError } from '../../../base/errors.ts';
+import { decodeReply, encodeCall } from '../../rpc/client-message.ts';
+import { lastFragment, RecordReader } from '../../rpc/record.ts';
 import type { CallOutcome, CallTransport } from './remote-call.ts';
 
 /** Covers both the connect and the reply. */

@@ -1,10 +1,10 @@
 // RPC client transport over UDP, with retransmission (RFC 5531 4).
 import { randomInt } from 'node:crypto';
 import type { RemoteInfo, Socket } from 'node:dgram';
-import type { Ipv4 } from '../../base/addresses.ts';
-import { errorMessage, WireError } from '../../base/errors.ts';
-import { openUdp } from '../../base/network/datagrams.ts';
-import { type DecodedReply, decodeReply, encodeCall } from '../rpc/client-message.ts';
+import type { Ipv4 } from '../../../base/addresses.ts';
+import { errorMessage, WireError } from '../../../base/errors.ts';
+import { openUdp } from '../../../base/network/datagrams.ts';
+import { type DecodedReply, decodeReply, encodeCall } from '../../rpc/client-message.ts';
 import type { CallOutcome, CallTransport } from './remote-call.ts';
 
 /** Measured from the first datagram. The last value is the timeout. */

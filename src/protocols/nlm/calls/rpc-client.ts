@@ -1,10 +1,10 @@
 // RPC client with port mapper lookup.
 
-import type { ByteReader } from '../../base/bytes.ts';
-import { WireError } from '../../base/errors.ts';
-import { LruCache } from '../../base/lru-cache.ts';
-import { portmapPort } from '../rpc/portmap/mappings.ts';
-import type { Transport } from '../rpc/program.ts';
+import type { ByteReader } from '../../../base/bytes.ts';
+import { WireError } from '../../../base/errors.ts';
+import { LruCache } from '../../../base/lru-cache.ts';
+import { portmapPort } from '../../rpc/portmap/mappings.ts';
+import type { Transport } from '../../rpc/program.ts';
 import { CallLimiter } from './call-limiter.ts';
 import { getPort, readPort, writeGetPort } from './get-port.ts';
 import type { CallOutcome, CallTransport, RemoteCall, RemoteReply } from './remote-call.ts';

@@ -1,8 +1,8 @@
 // Types for outgoing RPC calls and their results.
-import type { Ipv4 } from '../../base/addresses.ts';
-import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
-import type { DecodedReply, RemoteProcedure } from '../rpc/client-message.ts';
-import type { Transport } from '../rpc/program.ts';
+import type { Ipv4 } from '../../../base/addresses.ts';
+import type { ByteReader, ByteWriter } from '../../../base/bytes.ts';
+import type { DecodedReply, RemoteProcedure } from '../../rpc/client-message.ts';
+import type { Transport } from '../../rpc/program.ts';
 
 export interface RemoteCall extends RemoteProcedure {
   /** Source address, by which the peer knows this server. */

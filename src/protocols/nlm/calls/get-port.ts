@@ -1,8 +1,8 @@
 // Client side of the port mapper's GETPORT (RFC 1833 3).
-import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
-import type { RemoteProcedure } from '../rpc/client-message.ts';
-import { portmapProgram, protocolNumbers } from '../rpc/portmap/mappings.ts';
-import type { Transport } from '../rpc/program.ts';
+import type { ByteReader, ByteWriter } from '../../../base/bytes.ts';
+import type { RemoteProcedure } from '../../rpc/client-message.ts';
+import { portmapProgram, protocolNumbers } from '../../rpc/portmap/mappings.ts';
+import type { Transport } from '../../rpc/program.ts';
 
 export const getPort: RemoteProcedure = { program: portmapProgram, version: 2, procedure: 3 };
 
