@@ -17,7 +17,7 @@ import {
 } from '../../src/protocols/nlm/nlm.ts';
 import { nsmProgram, readStateChange } from '../../src/protocols/nlm/nsm.ts';
 import { writeStatusResult } from '../../src/protocols/nlm/results.ts';
-import { VirtualTimers } from './virtual-timers.ts';
+import { settle, VirtualTimers } from './virtual-timers.ts';
 
 export const server = ipv4('10.0.0.254');
 export const one = ipv4('10.0.0.1');
@@ -71,15 +71,27 @@ export class Disk {
 /** The same for lost locks, which go through JSON. */
 export class LostDisk {
   private lines: string[] = [];
+  private syncedLines = 0;
   isFull = false;
 
   append(entry: LostEntry): void {
     this.lines.push(JSON.stringify(entry));
   }
 
+  async stable(): Promise<void> {
+    await settle();
+    if (this.isFull) throw new Error('no space left on device');
+    this.syncedLines = this.lines.length;
+  }
+
+  cutPower(): void {
+    this.lines.length = this.syncedLines;
+  }
+
   compact(entries: Iterable<LostEntry>): void {
     if (this.isFull) throw new Error('no space left on device');
     this.lines = [...entries].map((entry) => JSON.stringify(entry));
+    this.syncedLines = this.lines.length;
   }
 
   read(): readonly LostEntry[] {
@@ -99,6 +111,7 @@ export class LockFixture {
   readonly events: { readonly event: string; readonly fields: Readonly<Record<string, unknown>> }[] = [];
   readonly reactions = new Map<Ipv4, Reaction[]>();
   permit: LockAccessChecks['permit'] = () => 'yes';
+  readonly nodes = new Set([one, two]);
   listensAtOnce = true;
   service: LockService;
   private readonly options: Partial<LockServiceOptions>;
@@ -171,7 +184,7 @@ export class LockFixture {
 
   get dependencies(): LockDependencies {
     const checks: LockAccessChecks = {
-      admits: (client) => client === one || client === two,
+      admits: (client) => this.nodes.has(client),
       identify: (handle) => (handle.toString('latin1').startsWith('file ') ? handle.toString('latin1') : undefined),
       permit: (handle, caller, exclusive) => this.permit(handle, caller, exclusive),
     };

@@ -37,29 +37,36 @@ export function createLockAccessChecks({ handles, exports, admits }: LockableExp
       ? undefined
       : { fields, ...served };
   };
+  const identify = (handle: Buffer, client: Ipv4): string | undefined => {
+    const identityOf = (fields: HandleFields | undefined) => fields && lockFileIdentity(fields);
+    try {
+      return identityOf(resolveHandle(handle, client)?.fields);
+    } catch (error) {
+      // The client's tree cannot be opened now. Its locks must still be reclaimed and released.
+      if (error instanceof TreeError) return identityOf(decodeLockHandle(handles, handle));
+      throw error;
+    }
+  };
   const permit = (
     handle: Buffer,
     { client, credential }: Caller,
     exclusive: boolean,
   ): ReturnType<LockAccessChecks['permit']> => {
-    const found = resolveHandle(handle, client);
-    if (found === undefined) return 'stale';
     try {
+      const found = resolveHandle(handle, client);
+      if (found === undefined) return 'stale';
       const attributes = found.tree.attributes(found.fields.object);
       if (attributes.kind !== 'file') return 'stale';
       if (exclusive && found.access.readOnly) return 'read-only';
       return mayLock(found, squashCredential(credential, found.access), attributes, exclusive) ? 'yes' : 'denied';
     } catch (error) {
-      if (error instanceof TreeError) return error.code === 'STALE' ? 'stale' : 'denied';
+      if (error instanceof TreeError) return error.code === 'STALE' ? 'stale' : 'unreadable';
       throw error;
     }
   };
   return {
     admits,
-    identify: (handle, client) => {
-      const found = resolveHandle(handle, client);
-      return found === undefined ? undefined : lockFileIdentity(found.fields);
-    },
+    identify,
     permit,
   };
 }

@@ -18,8 +18,15 @@ export interface LockAccessChecks {
    * client. The identity must be the same for all clients, or their locks would not conflict.
    */
   readonly identify: (handle: Buffer, client: Ipv4) => FileIdentity | undefined;
-  /** Checks permission for a shared or exclusive lock. `stale`: the file is gone or not a regular file. */
-  readonly permit: (handle: Buffer, caller: Caller, exclusive: boolean) => 'yes' | 'stale' | 'denied' | 'read-only';
+  /**
+   * Checks permission for a shared or exclusive lock. `stale`: the file is gone or not a regular file. `unreadable`: its
+   * disk is missing or fails.
+   */
+  readonly permit: (
+    handle: Buffer,
+    caller: Caller,
+    exclusive: boolean,
+  ) => 'yes' | 'stale' | 'denied' | 'read-only' | 'unreadable';
 }
 
 /** Replaceable in tests. */

@@ -1,8 +1,6 @@
-// The grace period after a restart, during which only reclaims are granted (C702 11.2), and which reclaims are safe
-// after it (RFC 7530 9.6.2).
+// The grace period after a restart, during which only reclaims are granted (C702 11.2).
 import type { Ipv4 } from '../../base/addresses.ts';
 import type { Timers } from './dependencies.ts';
-import type { FileIdentity, LockRequest } from './lock.ts';
 
 /** As in Linux lockd: long enough to reclaim thousands of locks. */
 export const gracePeriodMs = 50_000;
@@ -79,39 +77,5 @@ export class GracePeriod {
     const holders = [...(this.holders ?? [])];
     this.holders = undefined;
     this.onEnd(holders);
-  }
-}
-
-/** Takes about 3 MB. */
-const maxRememberedFiles = 16_384;
-
-/** Tells whether another client may have had a lock since the restart. If not, it can be reclaimed at any time. */
-export class ReclaimableLocks {
-  private readonly holders: Set<Ipv4>;
-  /** The new locks since the restart. `client` is undefined if they were of several. */
-  private readonly taken = new Map<FileIdentity, { readonly client: Ipv4 | undefined; readonly exclusive: boolean }>();
-
-  /** Any client but these lost its locks earlier, and others may have held them since (RFC 7530 9.6.3.4). */
-  constructor(holders: readonly Ipv4[]) {
-    this.holders = new Set(holders);
-  }
-
-  includes({ owner: { client }, file, exclusive }: LockRequest): boolean {
-    const taken = this.taken.get(file);
-    const isContested = taken !== undefined && taken.client !== client && (taken.exclusive || exclusive);
-    return this.holders.has(client) && !isContested;
-  }
-
-  /** Records a new lock that was granted or waits. Once there are too many to remember, nothing is reclaimable. */
-  recordNewLock({ owner: { client }, file, exclusive }: LockRequest): void {
-    if (this.holders.size === 0) return;
-    const before = this.taken.get(file) ?? { client, exclusive };
-    this.taken.set(file, {
-      client: before.client === client ? client : undefined,
-      exclusive: before.exclusive || exclusive,
-    });
-    if (this.taken.size <= maxRememberedFiles) return;
-    this.holders.clear();
-    this.taken.clear();
   }
 }

@@ -1,25 +1,22 @@
-// Handles all lock requests of a farm, and lock recovery after a server restart (C702 11.2, 12).
+// Handles all lock requests of a farm (C702 11.2).
 import type { Ipv4 } from '../../base/addresses.ts';
 import { errorMessage } from '../../base/errors.ts';
 import { fullBudget, type LogBudget, spendToken } from '../../base/log-budget.ts';
 import type { Caller } from '../rpc/program.ts';
 import { extentOf, rangeOf } from './byte-ranges.ts';
 import type { GrantCallback, LockDependencies, NlmCaller } from './dependencies.ts';
-import { GracePeriod, gracePeriodMs, ReclaimableLocks } from './grace.ts';
+import { gracePeriodMs } from './grace.ts';
 import { callbackOf, GrantNotifier } from './grant-notifier.ts';
 import type { FileIdentity, LockLimits, LockRequest } from './lock.ts';
 import { LockTable } from './lock-table.ts';
 import type { LostLocks } from './lost-locks.ts';
 import type { MonitoredClients } from './monitored.ts';
 import type { Holder, LockArguments, NlmLock, NlmStatus, ShareArguments, TestArguments } from './nlm.ts';
-import { RestartNotifier } from './restart-notifier.ts';
+import { LockRecovery } from './recovery.ts';
 import { LockRevoker } from './revocation.ts';
 import { type ShareLimits, ShareTable } from './shares.ts';
 
-/** A client without locks in two consecutive sweeps is no longer monitored. */
-const sweepIntervalMs = 60_000;
-
-const refusals = { stale: 'STALE_FH', denied: 'FAILED', 'read-only': 'ROFS' } as const;
+const refusals = { stale: 'STALE_FH', denied: 'FAILED', 'read-only': 'ROFS', unreadable: 'FAILED' } as const;
 
 export interface LockServiceOptions {
   readonly dependencies: LockDependencies;
@@ -33,23 +30,23 @@ export interface LockServiceOptions {
   readonly shareLimits?: ShareLimits;
 }
 
+interface LockProcedure {
+  readonly monitored: boolean;
+  readonly asynchronous: boolean;
+}
+
 export class LockService {
   private readonly dependencies: LockDependencies;
   private readonly monitored: MonitoredClients;
   private readonly table: LockTable<GrantCallback>;
   private readonly shares: ShareTable;
   private readonly grantNotifier: GrantNotifier;
-  private readonly restartNotifier: RestartNotifier;
   private readonly revoker: LockRevoker;
-  private readonly grace: GracePeriod;
-  private readonly reclaimable: ReclaimableLocks;
-  /** Clients that had no locks at the last sweep. */
-  private idle: ReadonlySet<Ipv4> = new Set();
+  private readonly recovery: LockRecovery;
   /** Rate limit for `nlm.full` warnings. */
   private limitLogBudget: LogBudget;
-  private cancelSweep: () => void;
 
-  /** Notifies previous lock holders of the restart. If there are any, only reclaims are granted at first. */
+  /** Begins the recovery of the previous run's locks. */
   constructor({
     dependencies,
     monitored,
@@ -66,24 +63,17 @@ export class LockService {
     this.grantNotifier = new GrantNotifier(this.table, dependencies, firstCookie);
     this.revoker = new LockRevoker(this.table, this.grantNotifier, lost, dependencies);
     this.limitLogBudget = fullBudget(dependencies.timers.now());
-    this.restartNotifier = new RestartNotifier(dependencies, monitored.state, (client) => this.onNotified(client));
-    const clients = [...monitored.clients];
-    const holders = clients.filter(({ holds }) => holds).map(({ client }) => client);
-    this.grace = new GracePeriod(holders, dependencies.timers, wait, (awaited) => this.onGraceOver(awaited));
-    this.reclaimable = new ReclaimableLocks(holders);
-    if (!this.grace.isOver) dependencies.log('info', 'nlm.grace', { clients: holders.length, seconds: wait / 1000 });
-    for (const { client, server } of clients) this.restartNotifier.notify(client, server);
-    this.cancelSweep = dependencies.timers.after(sweepIntervalMs, () => this.sweep());
+    this.recovery = new LockRecovery(this.table, monitored, dependencies, wait);
   }
 
   /** Starts the clock of the grace period, since reclaims can arrive now. */
   onListening(): void {
-    this.grace.begin();
+    this.recovery.grace.begin();
   }
 
   /** Takes note of a call that waits for a disk until `handled` resolves. */
   onWaitingCall(client: Ipv4, handled: Promise<void>): void {
-    this.grace.extendDuring(client, handled);
+    this.recovery.grace.extendDuring(client, handled);
   }
 
   /** NSM state number of the server. */
@@ -100,7 +90,8 @@ export class LockService {
     const permit = this.dependencies.callbacks.permit(lock.handle, caller, exclusive);
     if (permit !== 'yes') return { status: refusals[permit] };
     this.renew(caller.client);
-    if (!this.grace.isOver || this.revoker.makeWayFor(request) === 'later') return { status: 'DENIED_GRACE_PERIOD' };
+    if (!this.recovery.grace.isOver || this.revoker.makeWayFor(request) === 'later')
+      return { status: 'DENIED_GRACE_PERIOD' };
     const conflict = this.table.test(request);
     if (conflict === undefined) return { status: 'GRANTED' };
     const { svid, ownerHandle } = conflict;
@@ -111,36 +102,23 @@ export class LockService {
    * LOCK, or NM_LOCK if not `monitored` (such clients send FREE_ALL on restart). A client's first reply waits until the
    * client is recorded on disk, so it can be notified after a crash.
    */
-  lock(
-    caller: NlmCaller,
-    args: LockArguments,
-    how: { readonly monitored: boolean; readonly asynchronous: boolean },
-  ): NlmStatus | Promise<NlmStatus> {
-    const { lock, exclusive, block, reclaim, state } = args;
-    const request = this.toLockRequest(caller, lock, exclusive, state);
+  lock(caller: NlmCaller, args: LockArguments, how: LockProcedure): NlmStatus | Promise<NlmStatus> {
+    const request = this.toLockRequest(caller, args.lock, args.exclusive, args.state);
     if (typeof request === 'string') return request;
-    const permit = this.dependencies.callbacks.permit(lock.handle, caller, exclusive);
-    if (permit !== 'yes') return refusals[permit];
-    this.renew(caller.client);
-    const denial = reclaim ? this.reclaimDenial(request) : this.newLockDenial(request);
-    if (denial !== undefined) return denial;
-    const callback = block && !reclaim ? callbackOf(caller, lock, how.asynchronous) : undefined;
-    const { outcome, grants } = this.table.lock(request, callback);
-    this.grantNotifier.notify(grants);
-    if (outcome === 'denied') return 'DENIED';
-    if (outcome === 'full') return this.denyOverLimit(caller.client);
-    if (reclaim) this.grace.extendFor(caller.client);
-    else this.reclaimable.recordNewLock(request);
-    this.revoker.leases.begin(caller.client, caller.server);
-    const status = outcome === 'granted' ? 'GRANTED' : 'BLOCKED';
-    const persisted = how.monitored ? this.monitored.hold(caller.client, caller.server) : undefined;
-    return persisted === undefined ? status : this.whenPersisted(persisted, request, status);
+    if (!args.reclaim) return this.tryLock(caller, request, args, how);
+    if (this.recovery.hasRebooted(caller.client)) return 'DENIED';
+    if (this.revoker.isLost(request)) return 'DENIED_NOLOCKS';
+    // Linux does not tell a program that its reclaim has failed, so its user is fenced.
+    const conclude = (status: NlmStatus): NlmStatus | Promise<NlmStatus> =>
+      status === 'GRANTED' || status === 'STALE_FH' ? status : this.revoker.reclaimFailed(request).then(() => status);
+    const status = this.tryLock(caller, request, args, how);
+    return status instanceof Promise ? status.then(conclude) : conclude(status);
   }
 
   cancel(caller: NlmCaller, { lock, exclusive }: TestArguments): NlmStatus {
     const request = this.toLockRequest(caller, lock, exclusive, 0);
     if (typeof request === 'string') return request;
-    if (!this.grace.isOver) return 'DENIED_GRACE_PERIOD';
+    if (!this.recovery.grace.isOver) return 'DENIED_GRACE_PERIOD';
     const { found, grants } = this.table.cancel(request);
     this.grantNotifier.notify(grants);
     // DENIED makes a Linux client send UNLOCK, which covers a grant whose reply was lost.
@@ -150,7 +128,7 @@ export class LockService {
   unlock(caller: NlmCaller, lock: NlmLock): NlmStatus {
     const request = this.toLockRequest(caller, lock, false, 0);
     if (typeof request === 'string') return request;
-    if (!this.grace.isOver) return 'DENIED_GRACE_PERIOD';
+    if (!this.recovery.grace.isOver) return 'DENIED_GRACE_PERIOD';
     this.renew(caller.client);
     this.revoker.unlocked(request);
     const { outcome, grants } = this.table.unlock(request);
@@ -164,7 +142,7 @@ export class LockService {
     if (file === undefined) return 'STALE_FH';
     const permit = this.dependencies.callbacks.permit(args.handle, caller, false);
     if (permit !== 'yes') return refusals[permit];
-    if (!this.grace.isOver && !args.reclaim) return 'DENIED_GRACE_PERIOD';
+    if (!this.recovery.grace.isOver && !args.reclaim) return 'DENIED_GRACE_PERIOD';
     const outcome = this.shares.share({
       file,
       client,
@@ -180,7 +158,7 @@ export class LockService {
   unshare({ client }: NlmCaller, { handle, ownerHandle }: ShareArguments): NlmStatus {
     const file = this.fileOf(client, handle);
     if (file === undefined) return 'STALE_FH';
-    if (!this.grace.isOver) return 'DENIED_GRACE_PERIOD';
+    if (!this.recovery.grace.isOver) return 'DENIED_GRACE_PERIOD';
     this.shares.unshare({ file, client, ownerHandle });
     return 'GRANTED';
   }
@@ -193,7 +171,7 @@ export class LockService {
   /** Records that a client has made a call, of any protocol. */
   renew(client: Ipv4): void {
     this.revoker.leases.renew(client);
-    this.restartNotifier.onCall(client);
+    this.recovery.onCall(client);
   }
 
   /** Returns true if the caller must not change or lock `file`, because it acts under a revoked lock. */
@@ -215,33 +193,51 @@ export class LockService {
     const { freed, grants } = this.table.free(client, except);
     if (freed + shares > 0) this.dependencies.log('info', 'nlm.freed', { client, locks: freed, shares, why });
     this.revoker.restarted(client, except);
-    this.restartNotifier.stop(client);
-    if (this.table.used(client).held === 0) this.forget(client);
+    this.recovery.onReboot(client, except === undefined);
     this.grantNotifier.notify(grants);
   }
 
   close(): void {
-    this.cancelSweep();
-    this.grace.close();
+    this.recovery.close();
     this.revoker.leases.close();
     this.grantNotifier.close();
-    this.restartNotifier.close();
+  }
+
+  private tryLock(
+    caller: NlmCaller,
+    request: LockRequest,
+    { lock, block, reclaim }: LockArguments,
+    how: LockProcedure,
+  ): NlmStatus | Promise<NlmStatus> {
+    const permit = this.dependencies.callbacks.permit(lock.handle, caller, request.exclusive);
+    // The disk may come back, but a reclaim does not.
+    if (permit !== 'yes' && !(reclaim && permit === 'unreadable')) return refusals[permit];
+    this.renew(caller.client);
+    // A reclaim of a lock that its owner has is a repeated one, or was overtaken by a change of the lock's kind.
+    const held = reclaim ? this.table.kindHeld(request) : undefined;
+    if (reclaim && held === undefined && !this.recovery.mayReclaim(request)) return 'DENIED';
+    const denial = reclaim ? undefined : this.newLockDenial(request);
+    if (denial !== undefined) return denial;
+    const callback = block && !reclaim ? callbackOf(caller, lock, how.asynchronous) : undefined;
+    const { outcome, grants } = this.table.lock(
+      held === 'exclusive' ? { ...request, exclusive: true } : request,
+      callback,
+    );
+    this.grantNotifier.notify(grants);
+    if (outcome === 'denied') return 'DENIED';
+    if (outcome === 'full') return this.denyOverLimit(caller.client);
+    this.recovery.onLock(request, reclaim);
+    this.revoker.leases.begin(caller.client, caller.server);
+    const status = outcome === 'granted' ? 'GRANTED' : 'BLOCKED';
+    const persisted = how.monitored ? this.monitored.hold(caller.client, caller.server) : undefined;
+    return persisted === undefined ? status : this.whenPersisted(persisted, request, status);
   }
 
   private newLockDenial(request: LockRequest): NlmStatus | undefined {
-    if (!this.grace.isOver) return 'DENIED_GRACE_PERIOD';
+    if (!this.recovery.grace.isOver) return 'DENIED_GRACE_PERIOD';
     if (this.revoker.isFenced(request.owner.client, request.uid, request.file)) return 'DENIED_NOLOCKS';
     // Clients repeat a request that gets this status, so the program waits instead of failing.
     return this.revoker.makeWayFor(request) === 'later' ? 'DENIED_GRACE_PERIOD' : undefined;
-  }
-
-  /** Linux does not tell a program that its reclaim was denied, so its user is fenced. */
-  private reclaimDenial(request: LockRequest): NlmStatus | undefined {
-    if (this.revoker.isLost(request)) return 'DENIED_NOLOCKS';
-    if (this.table.isHeld(request)) return undefined;
-    if (this.reclaimable.includes(request) && this.table.test(request) === undefined) return undefined;
-    this.revoker.reclaimDenied(request);
-    return 'DENIED';
   }
 
   private toLockRequest(caller: NlmCaller, lock: NlmLock, exclusive: boolean, state: number): LockRequest | NlmStatus {
@@ -265,7 +261,7 @@ export class LockService {
       await persisted;
       return status;
     } catch (error) {
-      this.logWriteError(request.owner.client, error);
+      this.dependencies.log('error', 'nlm.unkept', { client: request.owner.client, error: errorMessage(error) });
       const { grants } = status === 'BLOCKED' ? this.table.cancel(request) : this.table.unlock(request);
       this.grantNotifier.notify(grants);
       return 'DENIED_NOLOCKS';
@@ -283,44 +279,6 @@ export class LockService {
         suppressed,
       });
     return 'DENIED_NOLOCKS';
-  }
-
-  private onNotified(client: Ipv4): void {
-    this.grace.extendFor(client);
-    if (!this.monitored.holds(client)) this.forget(client);
-  }
-
-  private onGraceOver(holders: readonly Ipv4[]): void {
-    const others = holders.filter((client) => this.table.used(client).held === 0);
-    this.dependencies.log('info', 'nlm.grace-over', { reclaimed: holders.length - others.length, others });
-    for (const client of others) {
-      if (this.restartNotifier.isPending(client)) this.inBackground(client, this.monitored.markLocksLost(client));
-      else this.forget(client);
-    }
-  }
-
-  /** Unmonitors clients idle for two sweeps. The delay keeps frequent lock/unlock cycles out of the journal. */
-  private sweep(): void {
-    const idle = [...this.monitored.clients].filter(({ client, holds }) => {
-      const { held, waiting } = this.table.used(client);
-      return holds && held + waiting === 0 && !this.grace.awaits(client);
-    });
-    for (const { client } of idle) if (this.idle.has(client)) this.forget(client);
-    this.idle = new Set(idle.map(({ client }) => client));
-    this.cancelSweep = this.dependencies.timers.after(sweepIntervalMs, () => this.sweep());
-  }
-
-  private forget(client: Ipv4): void {
-    this.inBackground(client, this.monitored.forget(client));
-  }
-
-  /** Only logs errors: a lost entry just causes a needless notification after the next restart. */
-  private inBackground(client: Ipv4, written: Promise<void>): void {
-    written.catch((error: unknown) => this.logWriteError(client, error));
-  }
-
-  private logWriteError(client: Ipv4, error: unknown): void {
-    this.dependencies.log('error', 'nlm.unkept', { client, error: errorMessage(error) });
   }
 }
 

@@ -62,10 +62,10 @@ export class LockTable<Callback> {
     return this.files.get(request.file)?.locks.findHolder(request);
   }
 
-  /** Returns true if the owner has this lock already. */
-  isHeld(request: LockRequest): boolean {
+  /** Returns the kind of lock that the owner has on the whole range, if any. */
+  kindHeld(request: LockRequest): LockKind {
     const [part] = this.files.get(request.file)?.locks.within(request) ?? [];
-    return part?.exclusive === request.exclusive && sameRange(part, request);
+    return part !== undefined && sameRange(part, request) ? kindOf(part) : undefined;
   }
 
   /** Returns the locked ranges of matching owners. */

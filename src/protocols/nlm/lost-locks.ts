@@ -39,6 +39,7 @@ function lockOf({ client, via, svid, uid, state, file, start, end }: LostEntry):
 /** The part of a journal (base/journal/journal.ts) that is used here. */
 interface LostStore {
   append(entry: LostEntry): void;
+  stable(): Promise<void>;
   compact(entries: Iterable<LostEntry>): void;
 }
 
@@ -68,12 +69,13 @@ export class LostLocks {
     return this.of(request.owner.client).some((lost) => isSameLock(lost, request));
   }
 
-  /** Adds a lock that another client may hold already. Throws as `unlock`. */
-  addUnreclaimed(lock: LostLock): void {
+  /** Adds a lock that another client may hold already. Resolves when it is on disk; its user is fenced even if not. */
+  async addUnreclaimed(lock: LostLock): Promise<void> {
     const { client } = lock.owner;
     if (this.of(client).length >= defaultLockLimits.perClient) return;
     this.set(client, [...this.of(client), lock]);
     this.store.append(entryOf('lost', lock));
+    await this.store.stable();
   }
 
   /** Returns when the locks are on disk. Throws the store's errors, and then fences nobody. */

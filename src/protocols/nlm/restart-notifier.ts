@@ -5,14 +5,14 @@ import { nsmProcedures, nsmProgram, nsmVersion, writeStateChange } from './nsm.t
 
 const retryDelaysMs = [1000, 2000, 4000, 8000, 15_000, 30_000] as const;
 const maxRetryDelayMs = 60_000;
-/** As in sm-notify(8). A machine that is down for longer boots without locks. */
+/** As in sm-notify(8). A client that is away for longer is notified at its next call. */
 const notifyTimeoutMs = 900_000;
 /** After so many, the next attempt is more than a few seconds away. */
 const quickAttempts = 3;
 
 interface Notice {
   readonly server: Ipv4;
-  /** True if the client has called meanwhile. If it does not answer now, it has no status monitor. */
+  /** True if the client's call has caused this notice. Its further calls cause no other until the timeout. */
   readonly isRepeat: boolean;
   readonly since: number;
   attempts: number;
@@ -26,8 +26,9 @@ export class RestartNotifier {
   private readonly notices = new Map<Ipv4, Notice>();
   /** Clients that have not answered and may be unplugged, with the server's address for each. */
   private readonly absent = new Map<Ipv4, Ipv4>();
+  private readonly warned = new Set<Ipv4>();
 
-  /** `onDone` is called when a notification succeeds or times out. */
+  /** `onDone` is called when a client has answered, or is no longer a node at the timeout. */
   constructor(dependencies: LockDependencies, state: number, onDone: (client: Ipv4) => void) {
     this.dependencies = dependencies;
     this.state = state;
@@ -48,7 +49,7 @@ export class RestartNotifier {
   }
 
   isPending(client: Ipv4): boolean {
-    return this.notices.has(client);
+    return this.notices.has(client) || this.absent.has(client);
   }
 
   stop(client: Ipv4): void {
@@ -60,6 +61,11 @@ export class RestartNotifier {
   close(): void {
     for (const client of [...this.notices.keys()]) this.stop(client);
     this.absent.clear();
+  }
+
+  private end(client: Ipv4): void {
+    this.stop(client);
+    this.onDone(client);
   }
 
   private async attempt(client: Ipv4, notice: Notice): Promise<void> {
@@ -78,14 +84,18 @@ export class RestartNotifier {
       args: (writer) => writeStateChange(writer, { name: server, state }),
     });
     if (this.notices.get(client) !== notice) return;
-    if (reply.kind === 'answered') this.absent.delete(client);
-    else if (!notice.isRepeat && notice.attempts >= quickAttempts) this.absent.set(client, server);
+    if (reply.kind === 'answered') {
+      dependencies.log('info', 'nlm.notified', { client });
+      this.end(client);
+      return;
+    }
     const timedOut = dependencies.timers.now() - notice.since >= notifyTimeoutMs;
-    if (reply.kind === 'answered' || timedOut) {
+    if (timedOut || (!notice.isRepeat && notice.attempts >= quickAttempts)) this.absent.set(client, server);
+    if (timedOut) {
       this.notices.delete(client);
-      if (reply.kind === 'answered') dependencies.log('info', 'nlm.notified', { client });
-      else dependencies.log('warn', 'nlm.unnotified', { client, reason: reply.reason });
-      this.onDone(client);
+      if (!this.warned.has(client)) dependencies.log('warn', 'nlm.unnotified', { client, reason: reply.reason });
+      this.warned.add(client);
+      if (!dependencies.callbacks.admits(client)) this.end(client);
       return;
     }
     notice.cancel = dependencies.timers.after(

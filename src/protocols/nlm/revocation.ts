@@ -54,16 +54,14 @@ export class LockRevoker {
     return this.lost.overlaps(request);
   }
 
-  /** Fences the user, also if that cannot be recorded. */
-  reclaimDenied(request: LockRequest): void {
+  /** Fences the user at once, and resolves when that is on disk or an error is logged. */
+  async reclaimFailed(request: LockRequest): Promise<void> {
     const { owner, uid, file } = request;
     const { client } = owner;
-    if (!this.isFenced(client, uid, file)) this.log('warn', 'nlm.unreclaimed', { client, uid });
-    try {
-      this.lost.addUnreclaimed(request);
-    } catch (error) {
-      this.log('error', 'nlm.unkept', { client, error: errorMessage(error) });
-    }
+    const wasFenced = this.isFenced(client, uid, file);
+    const added = this.lost.addUnreclaimed(request);
+    if (!wasFenced && this.isFenced(client, uid, file)) this.log('warn', 'nlm.unreclaimed', { client, uid });
+    await added.catch((error: unknown) => this.log('error', 'nlm.unkept', { client, error: errorMessage(error) }));
   }
 
   unlocked(request: LockRequest): void {

@@ -4,6 +4,7 @@ import { ipv4 } from '../../../src/base/addresses.ts';
 import { FileHandles } from '../../../src/protocols/nfs/handles.ts';
 import { createLockAccessChecks } from '../../../src/protocols/nlm/access-checks.ts';
 import type { Caller } from '../../../src/protocols/rpc/program.ts';
+import { TreeError } from '../../../src/tree/tree.ts';
 import { MemoryTree } from '../../support/memory-tree.ts';
 import { fullAccess, loopback, singleExport, testKey } from '../../support/nfs-farm.ts';
 
@@ -50,6 +51,15 @@ describe('resolving a handle', () => {
     const exports = { ...singleExport(tree), view: () => ({ tree, access: fullAccess }) };
     const shared = createLockAccessChecks({ handles, exports, admits: () => true });
     expect(shared.identify(handle, unknownMachine)).toBe(shared.identify(handle, loopback));
+  });
+
+  test('a file keeps its identity while its tree cannot be opened', () => {
+    const view = () => {
+      throw new TreeError('IO', 'the disk is missing');
+    };
+    const failing = createLockAccessChecks({ handles, exports: { ...singleExport(tree), view }, admits: () => true });
+    expect(failing.identify(handle, loopback)).toBe(checks.identify(handle, loopback));
+    expect(failing.permit(handle, as(0), true)).toBe('unreadable');
   });
 
   test('a file of a read-only tree can be locked for reading only', () => {

@@ -160,11 +160,34 @@ describe('a reclaim after the grace period', () => {
     expect(await locks.lock(one, 1, reclaim)).toBe('DENIED');
     expect(await locks.lock(one, 1, reclaim)).toBe('DENIED_NOLOCKS');
     expect(logged('nlm.unreclaimed')).toEqual([{ client: one, uid: 1001 }]);
+    locks.lostDisk.cutPower();
     locks.restart();
     expect(isFenced()).toBe(true);
     await locks.timers.pass(gracePeriodMs);
     locks.unlock(one, 1);
     expect(isFenced()).toBe(false);
+  });
+
+  it('is granted after another restart if nobody has locked anything in between', async () => {
+    locks.restart();
+    expect(await locks.lock(one, 1, reclaim)).toBe('GRANTED');
+  });
+
+  it.for([true, false])('leaves an exclusive lock if a change of kind overtook it (upgrade: %s)', async (isUpgrade) => {
+    await locks.lock(two, 1);
+    locks.unlock(two, 1);
+    await locks.lock(one, 5, { exclusive: isUpgrade });
+    expect(await locks.lock(one, 5, { exclusive: !isUpgrade, ...reclaim })).toBe('GRANTED');
+    expect(await locks.lock(two, 1, { exclusive: false })).toBe('DENIED');
+  });
+
+  it('fences its user if the server cannot record the lock, nor the fence', async () => {
+    await locks.lock(two, 1, fileB);
+    locks.disk.isFull = true;
+    locks.lostDisk.isFull = true;
+    expect(await locks.lock(one, 1, reclaim)).toBe('DENIED_NOLOCKS');
+    expect(isFenced()).toBe(true);
+    expect(logged('nlm.unkept')).toHaveLength(2);
   });
 
   it('still gets the other locks of a fenced user', async () => {
@@ -184,6 +207,40 @@ describe('a reclaim after the grace period', () => {
   });
 });
 
+describe('a reclaim', () => {
+  it.for([
+    ['denied', true],
+    ['read-only', true],
+    ['stale', false],
+  ] as const)('of a file that is now %s fences its user: %s', async ([permit, fences]) => {
+    locks.restart();
+    locks.permit = () => permit;
+    expect(await locks.lock(one, 1, reclaim)).not.toBe('GRANTED');
+    expect(isFenced()).toBe(fences);
+  });
+
+  it('is granted while the disk is missing, unlike a new lock', async () => {
+    locks.restart();
+    locks.permit = () => 'unreadable';
+    expect(await locks.lock(one, 1, reclaim)).toBe('GRANTED');
+    await locks.timers.pass(gracePeriodMs);
+    expect(await locks.lock(two, 1, { offset: 100n })).toBe('FAILED');
+    locks.permit = () => 'yes';
+    expect(await locks.lock(two, 1)).toBe('DENIED');
+  });
+
+  it('that has waited for a disk while its node rebooted neither locks nor fences', async () => {
+    locks.restart();
+    stallDisk(hourMs);
+    const reply = rpcLock()(one, true);
+    locks.service.release(one, 'it boots');
+    await locks.timers.pass(hourMs);
+    expect(await reply).toBe('DENIED');
+    expect(isFenced()).toBe(false);
+    expect(await locks.lock(two, 1)).toBe('GRANTED');
+  });
+});
+
 describe('a holder that could not be notified', () => {
   beforeEach(async () => {
     locks.reacts(one, 'unreachable');
@@ -199,11 +256,40 @@ describe('a holder that could not be notified', () => {
     expect(await locks.lock(one, 1, reclaim)).toBe('GRANTED');
   });
 
-  it('is left alone if it calls but never answers', async () => {
-    for (let hours = 0; hours < 3; hours++) {
+  it('is notified although it was away again after a call, with one warning', async () => {
+    locks.service.renew(one);
+    await locks.timers.pass(hourMs);
+    locks.reacts(one, 'GRANTED');
+    locks.service.renew(one);
+    await settle();
+    expect(logged('nlm.notified')).toContainEqual({ client: one });
+    expect(logged('nlm.unnotified')).toHaveLength(1);
+  });
+
+  it('gets about one notification a minute if it keeps calling and never answers', async () => {
+    const before = locks.sentTo(one).length;
+    for (let seconds = 0; seconds < 3600; seconds += 5) {
       locks.service.renew(one);
-      await locks.timers.pass(hourMs);
+      await locks.timers.pass(5000);
     }
-    expect(logged('nlm.unnotified')).toHaveLength(2);
+    expect(locks.sentTo(one).length - before).toBeLessThan(90);
+  });
+
+  it('is notified after the next restart, and fenced since a rival has had the lock', async () => {
+    await locks.lock(two, 1);
+    locks.unlock(two, 1);
+    await settle();
+    locks.reacts(one, 'GRANTED');
+    locks.restart();
+    expect(locks.sentTo(one)).toEqual(['NOTIFY']);
+    expect(await locks.lock(one, 1, reclaim)).toBe('DENIED');
+    expect(isFenced()).toBe(true);
+  });
+
+  it('is forgotten when it boots', async () => {
+    locks.service.release(one, 'it boots');
+    await settle();
+    locks.restart();
+    expect(locks.sentTo(one)).toEqual([]);
   });
 });

@@ -223,10 +223,11 @@ describe('a server restart', () => {
     expect(await environment.lock(two, 2, { reclaim: true })).toBe('GRANTED');
   });
 
-  test('a client that never replies is dropped after 15 minutes', async () => {
+  test('a client that never replies and is no longer a node is dropped after 15 minutes', async () => {
     const environment = new LockFixture();
     environment.reacts(one, 'unreachable');
     await environment.lock(one, 1);
+    environment.nodes.delete(one);
     environment.restart();
     await environment.timers.pass(1_000_000);
     const { length } = environment.sentCalls;
