@@ -1,12 +1,10 @@
 // Follows conflicts through the commands that cause and end them, the status, doctor and the web UI. Needs root.
-import { spawn, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { appendFileSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { text } from 'node:stream/consumers';
-import { serialize } from 'node:v8';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { openBrowser } from '../support/browser.ts';
-import { command, top } from '../support/farm-under-test.ts';
+import { command } from '../support/farm-under-test.ts';
 import { makeImage } from '../support/made-image.ts';
 import { writeOnNode } from '../support/node-writes.ts';
 import { type SimulatedRoom, simulateRoom } from '../support/simulated-room.ts';
@@ -99,14 +97,15 @@ describe('with a server', { timeout: 180_000 }, () => {
 /** Needs a kernel with autogroups (sched(7)), which CI has. */
 const lacksAutogroups = !existsSync('/proc/self/autogroup') && process.env['CI'] === undefined;
 
-it.skipIf(lacksAutogroups)("the server's scan lowers the priority of its session", async () => {
-  const report = "process.on('exit', () => console.error(fs.readFileSync('/proc/self/autogroup', 'utf8')))";
-  const args = ['--import', `data:text/javascript,import fs from 'node:fs'; ${report}`];
-  const worker = spawn(process.execPath, [...args, join(top, 'dist/farm/worker.js')], { detached: true });
-  // This directory has no private trees, so the scan ends at once.
-  const input = { directory: join(room.directory, 'overlays'), builtinOverlays: [] };
-  worker.stdin.end(serialize({ name: 'scanForConflicts', input }));
-  expect(await text(worker.stderr)).toMatch(/^\/autogroup-\d+ nice 1\d\s*$/);
+it.skipIf(lacksAutogroups)("the server lowers the priority of its scan's session", { timeout: 180_000 }, async () => {
+  const report = join(room.directory, 'autogroups');
+  writeFileSync(report, '');
+  const hook = `import fs from 'node:fs';
+    process.on('exit', () => fs.appendFileSync('${report}', fs.readFileSync('/proc/self/autogroup')));`;
+  await room.stopServer();
+  vi.stubEnv('NODE_OPTIONS', `--import=data:text/javascript;base64,${btoa(hook)}`);
+  await room.startServer().finally(() => vi.unstubAllEnvs());
+  await expect.poll(() => readFileSync(report, 'utf8'), { timeout: 120_000 }).toMatch(/^\/autogroup-\d+ nice 1\d$/m);
 });
 
 describe('without a server', { timeout: 180_000 }, () => {

@@ -235,4 +235,26 @@ describe("a node's lock", () => {
     expect(await onConsole(lab, 'n1', own.replaceAll('/root', '/mnt'))).toBe('held');
     expect(await onConsole(lab, 'n2', own)).toBe('free');
   });
+
+  it('is reclaimed after the grace period, but fences its user if the other node has had it', async () => {
+    const tryLock = (name: string) => onConsole(lab, 'n2', attempt.replace('/home/lock', `/home/${name}`));
+    const write = 'echo a | dd of=/home/written conv=fsync status=none 2>/dev/null && echo written || echo failed';
+    await holdLock('/home/kept');
+    await holdLock('/home/lost');
+    await onConsole(lab, 'n1', 'holder=$!; pkill -STOP rpc.statd');
+    await lab.killServe('SIGKILL');
+    await lab.restartServe();
+    const patience = { timeout: graceSeconds * 1000, interval: 1000 };
+    await expect.poll(() => logged('nlm.grace-over').at(-1)?.['others'], patience).toContain('10.11.0.11');
+    expect(await tryLock('lost')).toBe('free');
+
+    await onConsole(lab, 'n1', 'pkill -CONT rpc.statd');
+    expect(await untilLogged('nlm.unreclaimed', graceSeconds)).toMatchObject({ client: '10.11.0.11', uid: 0 });
+    expect(await onConsole(lab, 'n1', write)).toBe('failed');
+    expect(await tryLock('kept')).toBe('held');
+
+    await onConsole(lab, 'n1', 'pkill -P $holder; sleep 1');
+    await untilLogged('nlm.unfenced', graceSeconds);
+    expect(await onConsole(lab, 'n1', write)).toBe('written');
+  });
 });
