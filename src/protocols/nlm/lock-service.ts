@@ -210,8 +210,9 @@ export class LockService {
     how: LockProcedure,
   ): NlmStatus | Promise<NlmStatus> {
     const permit = this.dependencies.callbacks.permit(lock.handle, caller, request.exclusive);
-    // The disk may come back, but a reclaim does not.
-    if (permit !== 'yes' && !(reclaim && permit === 'unreadable')) return refusals[permit];
+    // A disk may come back. So a reclaim, which is not repeated, is granted, and a program that would wait keeps waiting.
+    if (permit === 'unreadable' && !reclaim) return block ? 'DENIED_GRACE_PERIOD' : refusals[permit];
+    if (permit !== 'yes' && permit !== 'unreadable') return refusals[permit];
     this.renew(caller.client);
     // A reclaim of a lock that its owner has is a repeated one, or was overtaken by a change of the lock's kind.
     const held = reclaim ? this.table.kindHeld(request) : undefined;

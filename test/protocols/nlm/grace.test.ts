@@ -219,12 +219,13 @@ describe('a reclaim', () => {
     expect(isFenced()).toBe(fences);
   });
 
-  it('is granted while the disk is missing, unlike a new lock', async () => {
+  it('is granted while the disk is missing, where a new lock waits or fails', async () => {
     locks.restart();
     locks.permit = () => 'unreadable';
     expect(await locks.lock(one, 1, reclaim)).toBe('GRANTED');
     await locks.timers.pass(gracePeriodMs);
     expect(await locks.lock(two, 1, { offset: 100n })).toBe('FAILED');
+    expect(await locks.lock(two, 1, { block: true })).toBe('DENIED_GRACE_PERIOD');
     locks.permit = () => 'yes';
     expect(await locks.lock(two, 1)).toBe('DENIED');
   });
