@@ -123,7 +123,9 @@ const operations: readonly (readonly [title: string, lines: string, says: string
   ],
   [
     'a file that is open is there after its last name is gone',
-    'echo still > f; exec 5< f; rm f; cat <&5; exec 5<&-; ls -A',
+    // close(2) does not wait for the removal of the file's temporary name.
+    `echo still > f; exec 5< f; rm f; cat <&5; exec 5<&-
+     for i in $(seq 100); do [ -z "$(ls -A)" ] && break; sleep 0.1; done; ls -A`,
     'still',
   ],
   [
