@@ -29,6 +29,12 @@ function mayLock({ checkCaller }: ServedTree, claimed: User, file: Attributes, e
   return user !== undefined && (mayRead(file, user) || (exclusive && mayWrite(file, user)));
 }
 
+/** The server's own lack of permission lasts, so nobody should wait for it as for a disk. */
+function refusalFor({ code }: TreeError): 'stale' | 'denied' | 'unreadable' {
+  if (code === 'STALE') return 'stale';
+  return code === 'ACCES' || code === 'PERM' ? 'denied' : 'unreadable';
+}
+
 export function createLockAccessChecks({ handles, exports, admits }: LockableExports): LockAccessChecks {
   const resolveHandle = (handle: Buffer, client: Ipv4) => {
     const fields = decodeLockHandle(handles, handle);
@@ -60,7 +66,7 @@ export function createLockAccessChecks({ handles, exports, admits }: LockableExp
       if (exclusive && found.access.readOnly) return 'read-only';
       return mayLock(found, squashCredential(credential, found.access), attributes, exclusive) ? 'yes' : 'denied';
     } catch (error) {
-      if (error instanceof TreeError) return error.code === 'STALE' ? 'stale' : 'unreadable';
+      if (error instanceof TreeError) return refusalFor(error);
       throw error;
     }
   };

@@ -69,10 +69,7 @@ export class LockRecovery {
       return;
     }
     this.reclaimable.recordNewLock(request);
-    for (const client of this.late) {
-      if (this.notifier.isPending(client)) this.inBackground(client, this.monitored.markLocksLost(client));
-      else this.forget(client);
-    }
+    for (const client of this.late) this.dropHolder(client);
     this.late.clear();
   }
 
@@ -106,9 +103,15 @@ export class LockRecovery {
       const { held, waiting } = this.table.used(client);
       return holds && held + waiting === 0 && !this.grace.awaits(client) && !this.late.has(client);
     });
-    for (const { client } of idle) if (this.idle.has(client)) this.forget(client);
+    for (const { client } of idle) if (this.idle.has(client)) this.dropHolder(client);
     this.idle = new Set(idle.map(({ client }) => client));
     this.cancelSweep = this.dependencies.timers.after(sweepIntervalMs, () => this.sweep());
+  }
+
+  /** A holder that has not heard of the restart still believes in its locks, so it must be notified of the next. */
+  private dropHolder(client: Ipv4): void {
+    if (this.notifier.isPending(client)) this.inBackground(client, this.monitored.markLocksLost(client));
+    else this.forget(client);
   }
 
   private forget(client: Ipv4): void {

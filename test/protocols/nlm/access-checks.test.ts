@@ -1,5 +1,5 @@
 // The identity of locked files, and who may lock them.
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { ipv4 } from '../../../src/base/addresses.ts';
 import { FileHandles } from '../../../src/protocols/nfs/handles.ts';
 import { createLockAccessChecks } from '../../../src/protocols/nlm/access-checks.ts';
@@ -60,6 +60,17 @@ describe('resolving a handle', () => {
     const failing = createLockAccessChecks({ handles, exports: { ...singleExport(tree), view }, admits: () => true });
     expect(failing.identify(handle, loopback)).toBe(checks.identify(handle, loopback));
     expect(failing.permit(handle, as(0), true)).toBe('unreadable');
+  });
+
+  test.each([
+    ['ACCES', 'denied'],
+    ['PERM', 'denied'],
+    ['IO', 'unreadable'],
+  ] as const)('a file whose attributes fail with %s is %s', (code, permit) => {
+    vi.spyOn(tree, 'attributes').mockImplementationOnce(() => {
+      throw new TreeError(code, 'lstat has failed');
+    });
+    expect(checks.permit(handle, as(0), true)).toBe(permit);
   });
 
   test('a file of a read-only tree can be locked for reading only', () => {

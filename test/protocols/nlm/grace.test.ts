@@ -287,6 +287,15 @@ describe('a holder that could not be notified', () => {
     expect(isFenced()).toBe(true);
   });
 
+  it('is notified after the next restart, although it has taken and released another lock', async () => {
+    expect(await locks.lock(one, 2, fileB)).toBe('GRANTED');
+    locks.unlock(one, 2, fileB);
+    await locks.timers.pass(hourMs);
+    locks.reacts(one, 'GRANTED');
+    locks.restart();
+    expect(locks.sentTo(one)).toEqual(['NOTIFY']);
+  });
+
   it('is forgotten when it boots', async () => {
     locks.service.release(one, 'it boots');
     await settle();
