@@ -17,10 +17,15 @@ import { dirname } from 'node:path';
 import { unlessError, withPath } from '../errors.ts';
 import { syncDirectory } from '../journal/journal.ts';
 
-/** Syncs to disk, and preserves owner, mode and symlinks to it. A new file gets `mode`. */
+/** Syncs to disk, and preserves owner, mode and symlinks to it. A new file gets `mode`. A device is written to. */
 export function replaceFile(path: string, content: string | Buffer, mode = 0o666): void {
   const target = existsSync(path) ? realpathSync(path) : path;
   const before = statSync(target, { throwIfNoEntry: false });
+  // A rename would replace /dev/null itself.
+  if (before?.isCharacterDevice() === true) {
+    writeFileSync(target, content);
+    return;
+  }
   const tempPath = `${target}.new`;
   try {
     const fd = openSync(tempPath, 'w', before === undefined ? mode : 0o600);

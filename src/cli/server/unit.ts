@@ -1,6 +1,6 @@
 // farm unit: generates or installs the systemd service and its socket units.
 
-import { mkdirSync, readFileSync, realpathSync, statSync, writeFileSync } from 'node:fs';
+import { readFileSync, realpathSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Command, InvalidArgumentError } from 'commander';
 import { FarmError } from '../../base/errors.ts';
@@ -11,7 +11,13 @@ import { loadParts } from '../../farm/config/features.ts';
 import { socketUnits } from '../../farm/systemd/socket-units.ts';
 import { type ServiceUnits, serviceUnits } from '../../farm/systemd/unit.ts';
 import type { UnitFile } from '../../farm/systemd/unit-file.ts';
-import { installedOptions, installUnits, leftoverUnits, unitsDirectory } from '../../farm/systemd/unit-install.ts';
+import {
+  installedOptions,
+  installUnits,
+  leftoverUnits,
+  unitsDirectory,
+  writeUnits,
+} from '../../farm/systemd/unit-install.ts';
 import type { Feature } from '../../feature.ts';
 import { farmDirectory } from '../options.ts';
 import { farmCommandLine } from '../package.ts';
@@ -82,8 +88,9 @@ export async function deliverUnits(
 ): Promise<void> {
   const { out } = options;
   if (options.install === true) return install(farm, units, options, needless);
-  writeOrPrint(units, out);
-  if (out === undefined) return;
+  if (out === undefined) return print(units);
+  printWarnings(writeUnits(farm.directory, units, out));
+  for (const { name } of units) console.log(join(out, name));
   printWarnings(
     leftoverUnits(farm.directory, units, out, needless).map((name) => ({
       message: `this farm no longer needs ${join(out, name)}`,
@@ -92,12 +99,8 @@ export async function deliverUnits(
   );
 }
 
-function writeOrPrint(units: readonly UnitFile[], out: string | undefined): void {
-  if (out !== undefined) {
-    mkdirSync(out, { recursive: true });
-    for (const unit of units) writeFileSync(join(out, unit.name), unit.text);
-    for (const { name } of units) console.log(join(out, name));
-  } else if (units.length === 1) process.stdout.write(units[0]?.text ?? '');
+function print(units: readonly UnitFile[]): void {
+  if (units.length === 1) process.stdout.write(units[0]?.text ?? '');
   else process.stdout.write(units.map((unit) => `# ${unit.name}\n${unit.text}`).join('\n'));
 }
 

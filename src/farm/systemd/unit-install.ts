@@ -1,6 +1,6 @@
 // Installs, enables and starts units with systemctl(1).
 import { spawnSync } from 'node:child_process';
-import { readFileSync, realpathSync, unlinkSync } from 'node:fs';
+import { existsSync, readFileSync, realpathSync, statSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage, FarmError, hasCode, systemCode, unlessError, unlessGone } from '../../base/errors.ts';
 import { listDirectory } from '../../base/files/list-directory.ts';
@@ -38,7 +38,8 @@ export async function installUnits(
 ): Promise<Installed> {
   const names = units.map(({ name }) => name);
   requireSystemd();
-  for (const name of names) refuseForeign(join(directory, name), farm);
+  const refusal = names.map((name) => foreignUnitError(join(directory, name), farm)).find(Boolean);
+  if (refusal !== undefined) throw refusal;
   if (names.includes(service)) await refuseOtherServer(farm);
   const paths = write(units, directory);
   const removed = leftoverUnits(farm, units, directory, needless).map((name) => {
@@ -74,6 +75,37 @@ export async function installUnits(
       );
   }
   return { paths, removed, started: wanted.filter((name) => !without.some((each) => each.name === name)), without };
+}
+
+/**
+ * Writes the units without installing them, after copying each old one that is not this farm's. Returns a warning for
+ * each copy, and for each link to /dev/null, which stays.
+ */
+export function writeUnits(
+  farm: string,
+  units: readonly UnitFile[],
+  directory: string,
+): readonly { readonly message: string; readonly hint: string }[] {
+  const warnings = units.flatMap(({ name }) => {
+    const path = join(directory, name);
+    const foreign = foreignUnitError(path, farm);
+    if (foreign === undefined) return [];
+    const { message, hint } = foreign;
+    const stats = statSync(path);
+    if (!stats.isFile()) return [{ message, hint: `${hint}; then repeat this command` }];
+    return stats.size === 0 ? [] : [{ message, hint: `it is replaced; the old file is ${copyAside(path)}` }];
+  });
+  write(units, directory);
+  return warnings;
+}
+
+/** Copies a file to a free name that systemd ignores, and returns that. */
+function copyAside(path: string): string {
+  let number = 1;
+  while (existsSync(`${path}.old${number}`)) number += 1;
+  const copy = `${path}.old${number}`;
+  replaceFile(copy, readFileSync(path), statSync(path).mode & 0o777);
+  return copy;
 }
 
 /**
@@ -132,31 +164,26 @@ function noSystemd(why: string): FarmError {
   );
 }
 
-/** Refuses to replace a hand-written or masked unit, or another farm's. */
-function refuseForeign(path: string, farm: string): void {
-  let text: string;
-  try {
-    text = readFileSync(path, 'utf8');
-  } catch (error) {
-    if (systemCode(error) === 'ENOENT') return;
-    throw error;
-  }
+/** Returns why the unit at `path` is not this farm's: it is masked, hand-written, or another farm's. */
+function foreignUnitError(path: string, farm: string): FarmError | undefined {
+  const text = unlessGone(() => readFileSync(path, 'utf8'));
+  if (text === undefined) return undefined;
   if (text === '')
-    throw new FarmError(
+    return new FarmError(
       'unit.foreign',
       `${path} is masked`,
       `to let it run again: systemctl unmask ${path.split('/').at(-1)}`,
     );
   if (!text.startsWith(madeBy)) {
-    throw new FarmError(
+    return new FarmError(
       'unit.foreign',
       `${path} was not made by farm unit`,
       'move it away; to keep settings of your own, add them with systemctl edit',
     );
   }
   const [, other] = /^AssertPathExists=(.*)\/farm\.yaml$/m.exec(text) ?? [];
-  if (other === undefined || other === escapeSpecifiers(farm)) return;
-  throw new FarmError(
+  if (other === undefined || other === escapeSpecifiers(farm)) return undefined;
+  return new FarmError(
     'unit.foreign',
     `${path} belongs to the farm in ${other.replaceAll('%%', '%')}`,
     `to stop serving that farm, run systemctl stop ${path.split('/').at(-1)}, and remove the file`,

@@ -11,6 +11,8 @@ import {
   readFileSync,
   realpathSync,
   rmSync,
+  statSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { createServer } from 'node:net';
@@ -29,6 +31,8 @@ let systemctl: FakeProgram;
 const units = (): string => join(top, 'units');
 const install = async (...words: readonly string[]): Promise<CommandResult> =>
   runCommand(await commandNamed('unit'), top, ['unit', '--install', '--out', units(), ...words]);
+const rewrite = async (...words: readonly string[]): Promise<CommandResult> =>
+  runCommand(await commandNamed('unit'), top, ['unit', '--out', units(), ...words]);
 const orders = (): readonly string[] =>
   systemctl.calls().flatMap((words) => (words[0]?.startsWith('is-') === true ? [] : [words.join(' ')]));
 
@@ -167,9 +171,44 @@ describe('a socket unit that the service no longer takes', () => {
   });
 });
 
+describe('farm unit --out', () => {
+  const service = (): string => join(units(), 'farm.service');
+  beforeEach(() => void mkdirSync(units()));
+
+  it("keeps a copy of each unit that is hand-written or another farm's", async () => {
+    const texts = ['[Service]\n', '# Made by: farm unit\nAssertPathExists=/srv/other/farm.yaml\n'];
+    for (const [index, text] of texts.entries()) {
+      writeFileSync(service(), text);
+      const copy = `${service()}.old${index + 1}`;
+      expect(await rewrite()).toMatchObject({ status: 0, stderr: expect.stringContaining(`the old file is ${copy}`) });
+      expect(readFileSync(copy, 'utf8')).toBe(text);
+    }
+    expect(await rewrite()).toMatchObject({ status: 0, stderr: '' });
+    expect(readdirSync(units()).sort()).toEqual(['farm.service', 'farm.service.old1', 'farm.service.old2']);
+  });
+
+  it('replaces an empty file', async () => {
+    writeFileSync(service(), '');
+    expect(await rewrite()).toMatchObject({ status: 0, stderr: '' });
+    expect(readFileSync(service(), 'utf8')).toContain('ExecStart=');
+  });
+
+  it('warns of a masked unit, and leaves it so', async () => {
+    symlinkSync('/dev/null', service());
+    expect(await rewrite()).toMatchObject({ status: 0, stderr: expect.stringContaining('systemctl unmask') });
+    expect(statSync(service()).isCharacterDevice()).toBe(true);
+  });
+
+  it('leaves the old unit if the new one cannot be written', async () => {
+    await rewrite();
+    const before = readFileSync(service(), 'utf8');
+    mkdirSync(`${service()}.new`);
+    expect(await rewrite('--user', 'root')).toMatchObject({ status: 2 });
+    expect(readFileSync(service(), 'utf8')).toBe(before);
+  });
+});
+
 describe('a service that runs as another user', () => {
-  const rewrite = async (...words: readonly string[]) =>
-    runCommand(await commandNamed('unit'), top, ['unit', '--out', units(), ...words]);
   async function giveTo(lines: string): Promise<void> {
     await rewrite();
     appendFileSync(join(units(), 'farm.service'), `[Service]\n${lines}\n`);
