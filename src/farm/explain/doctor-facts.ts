@@ -1,8 +1,8 @@
 // Collects this machine's NIC, port, firewall, clock and disk state for `farm doctor`.
 
-import { readdirSync, readFileSync, statfsSync, statSync } from 'node:fs';
+import { accessSync, constants, readdirSync, readFileSync, statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { FarmError, systemCode, unlessError } from '../../base/errors.ts';
+import { FarmError, hasCode, systemCode, unlessError } from '../../base/errors.ts';
 import { listDirectory } from '../../base/files/list-directory.ts';
 import { defaultRouteInterfaces } from '../../base/network/default-route.ts';
 import { interfaceAddresses } from '../../base/network/interface-addresses.ts';
@@ -45,6 +45,7 @@ export async function gatherFacts(
     firewall,
     clockSynchronised,
     freeBytes: bavail * bsize,
+    isReadOnly: isMountedReadOnly(stateDirectory(directory)),
     fullSharedPaths: fullSharedPaths(directory, farm),
     keyMode: keyMode(directory),
     builtImages: new Set(
@@ -54,6 +55,18 @@ export async function gatherFacts(
     overlayFaults,
     maxNeighbours: neighbourTableLimit(),
   };
+}
+
+function isMountedReadOnly(path: string): boolean {
+  try {
+    accessSync(path, constants.W_OK);
+    return false;
+  } catch (error) {
+    // Other checks report a missing directory and a lack of permission.
+    if (hasCode(error, ['EACCES', 'EPERM', 'ENOENT'])) return false;
+    if (hasCode(error, ['EROFS'])) return true;
+    throw error;
+  }
 }
 
 function accountsFact(farm: Farm): ServerAccountsFact | undefined {

@@ -58,6 +58,8 @@ export interface ServerFacts {
   readonly firewall: readonly FilterTable[] | undefined;
   readonly clockSynchronised: boolean | undefined;
   readonly freeBytes: number;
+  /** True if the file system with `state/` is mounted read-only. */
+  readonly isReadOnly: boolean;
   readonly fullSharedPaths: readonly FullSharedPath[];
   /** Permission bits of the farm's key. */
   readonly keyMode: number;
@@ -334,7 +336,14 @@ function serverUsers({ usersFromServer: wanted }: Farm, { serverAccounts: fact }
   ];
 }
 
-function checkFreeSpace({ freeBytes }: ServerFacts): Finding {
+function checkFreeSpace({ freeBytes, isReadOnly }: ServerFacts): Finding {
+  if (isReadOnly)
+    return {
+      check: 'space',
+      state: 'bad',
+      message: 'the file system with state/ is read-only, so farm can store nothing',
+      hint: 'look for disk errors with dmesg; if there are none, remount it writable',
+    };
   const message = `${(freeBytes / 1024 ** 3).toFixed(1)} GiB are free for images and the nodes' files`;
   if (freeBytes >= recommendedFreeBytes) return { check: 'space', state: 'ok', message };
   return {

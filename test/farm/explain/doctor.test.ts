@@ -39,6 +39,7 @@ const well: ServerFacts = {
   firewall: [],
   clockSynchronised: true,
   freeBytes: 1e11,
+  isReadOnly: false,
   fullSharedPaths: [],
   keyMode: 0o600,
   builtImages: new Set(['debian-13']),
@@ -154,6 +155,7 @@ describe('farm doctor', () => {
       /^warn space: the disk with shared\/home is nearly full: nodes can write 0 MiB more/,
     ],
     ['no space', { freeBytes: 1e8 }, /^bad space: 0\.1 GiB are free/],
+    ['a read-only disk', { isReadOnly: true }, /^bad space: the file system with state\/ is read-only/],
     ['a key that others read', { keyMode: 0o644 }, /^bad key: others can read state\/key \(mode 644\).* -> chmod 600/],
     [
       'a clock of its own',
