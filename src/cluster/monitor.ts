@@ -247,6 +247,10 @@ export function handleMonitorKey(
   nodes: readonly MonitorNode[],
 ): KeyResult {
   if (typed !== undefined) return typing(view, typed, key);
+  if (view.help && key !== 'h' && key !== 'H') {
+    const chartView = { ...view, help: false };
+    return handleMonitorKey(chartView, typed, key, nodes) ?? { view: chartView };
+  }
   const metric = metricKeys[key];
   if (metric !== undefined) return { view: { ...view, metric } };
   const layout = layoutKeys[key];

@@ -142,6 +142,8 @@ describe('keys', () => {
     ['t', { totals: true }],
     ['h', { help: true }],
     ['hH', { help: false }],
+    ['h ', { help: false }],
+    ['hd', { help: false, dead: true }],
     ['+12\r', { from: 12 }],
     ['+19\u007f2\r', { from: 12 }],
     ['+12', { from: 0 }],
@@ -156,7 +158,7 @@ describe('keys', () => {
     expect(typing(keys)).toEqual({ ...defaultMonitorView, ...change });
   });
 
-  test.each(['q', '\u0003', 'mq'])('%j quits', (keys) => {
+  test.each(['q', '\u0003', 'mq', 'hq'])('%j quits', (keys) => {
     expect(typing(keys)).toBe('quit');
   });
 
