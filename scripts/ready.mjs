@@ -142,6 +142,7 @@ export const releasedPackages = [
   'perl-base',
   'restic',
   ...sealedPackages,
+  'squashfs-tools',
   'tar',
   'util-linux',
   'xz-utils',

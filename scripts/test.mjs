@@ -120,12 +120,17 @@ for (const major of ['22', '24', '26']) {
   ]);
 }
 exitIfFailed();
-const released = ['interface/check.sh', 'c195cb62/check.sh', '75124a71/check.sh', '50022bf/check.sh', 'check.sh'].map(
-  (name) => ({
-    name: `test/released/${name}`,
-    words: [`test/released/${name}`, '.'],
-  }),
-);
+const released = [
+  'interface/check.sh',
+  '4bc30d9d/check.sh',
+  'c195cb62/check.sh',
+  '75124a71/check.sh',
+  '50022bf/check.sh',
+  'check.sh',
+].map((name) => ({
+  name: `test/released/${name}`,
+  words: [`test/released/${name}`, '.'],
+}));
 if (wanted.includes('released')) await runInParallel('released', released);
 if (wanted.includes('bench')) await runInParallel('bench', smokes);
 exitIfFailed();
