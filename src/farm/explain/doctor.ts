@@ -1,26 +1,19 @@
 // The `farm doctor` checks: turns server facts into findings with hints. Pure.
 
-import type { Cidr, Ipv4 } from '../../base/addresses.ts';
 import { makeImageCommand } from '../../base/installed/packages.ts';
 import { otherNfsServerHint } from '../../base/network/bind-error.ts';
 import type { DamagedImage } from '../../image/manifest.ts';
-import { cidrText, type Farm, type Network } from '../config/farm.ts';
+import type { Farm } from '../config/farm.ts';
 import { configWarnings } from '../config/warnings.ts';
 import type { OverlayProblem } from '../published/farm-overlay.ts';
+import { type DhcpProbe, dhcpFindings } from './doctor-dhcp.ts';
+import { nicFindings, type ServerNic } from './doctor-nic.ts';
 import { optionFindings } from './doctor-options.ts';
 import { overlapFindings } from './doctor-overlap.ts';
 import type { Finding } from './finding.ts';
 import { firewallFindings } from './firewall/findings.ts';
 import type { FilterTable } from './firewall/tables.ts';
 import type { FullSharedPath } from './shared-space.ts';
-
-export interface ServerNic {
-  readonly up: boolean;
-  /** Link state; undefined if unknown. */
-  readonly carrier: boolean | undefined;
-  readonly addresses: readonly Cidr[];
-  readonly hasDefaultRoute?: boolean;
-}
 
 export interface WantedPort {
   readonly protocol: 'tcp' | 'udp';
@@ -34,11 +27,6 @@ export interface WantedPort {
 export interface TriedPort extends WantedPort {
   readonly found: 'free' | 'taken' | 'unknown';
 }
-
-/** The DHCP servers that replied, or why the probe failed. */
-export type DhcpProbe =
-  | { readonly kind: 'heard'; readonly servers: readonly Ipv4[] }
-  | { readonly kind: 'unheard'; readonly why: string };
 
 export type ServerAccountsFact =
   | { readonly kind: 'found'; readonly users: readonly string[]; readonly warnings: readonly string[] }
@@ -84,9 +72,9 @@ export function diagnose(farm: Farm, facts: ServerFacts): readonly Finding[] {
   return [
     ...checkPrivileges(facts),
     ...farm.networks.flatMap((network) => [
-      ...checkNic(network, facts),
+      ...nicFindings(network, facts.nics),
       ...overlapFindings(network, facts.nics),
-      ...checkOtherDhcp(network, facts),
+      ...dhcpFindings(network, facts.otherServers.get(network.name)),
     ]),
     ...checkService(facts),
     ...ports(facts),
@@ -125,93 +113,6 @@ function checkService({ serving, isServiceEnabled = false }: ServerFacts): reado
       state: 'warn',
       message: 'farm.service is enabled, but the server is not running, so no PC can boot',
       hint: 'journalctl -u farm shows why it has stopped; to start it, run: systemctl start farm',
-    },
-  ];
-}
-
-function checkNic({ name, link, server, subnet }: Network, { nics }: ServerFacts): readonly Finding[] {
-  if (link.kind !== 'direct') return [];
-  const check = `network ${name}`;
-  const wanted = `${server}/${subnet.prefix}`;
-  const found = nics.get(link.interface);
-  if (found === undefined) {
-    return [
-      {
-        check,
-        state: 'bad',
-        message: `there is no network interface ${link.interface}`,
-        hint: `correct \`interface\` in farm.yaml; this server's interfaces are ${[...nics.keys()].join(', ')}`,
-      },
-    ];
-  }
-  if (!found.up)
-    return [{ check, state: 'bad', message: `${link.interface} is down`, hint: `ip link set ${link.interface} up` }];
-  if (!found.addresses.some(({ address }) => address === server)) {
-    return [
-      {
-        check,
-        state: 'bad',
-        message: `${link.interface} does not have the address ${server}`,
-        hint: `run ip addr add ${wanted} dev ${link.interface}, and make it persistent in the network configuration`,
-      },
-    ];
-  }
-  const other = found.addresses.find(({ address, prefix }) => address === server && prefix !== subnet.prefix);
-  if (other !== undefined) {
-    return [
-      {
-        check,
-        state: 'warn',
-        message: `${link.interface} has the address ${cidrText(other)}, but farm.yaml says ${wanted}`,
-        hint: "use the same prefix length in farm.yaml and in this server's network configuration",
-      },
-    ];
-  }
-  if (found.carrier === false)
-    return [
-      {
-        check,
-        state: 'warn',
-        message: `nothing is plugged into ${link.interface}, or the device at the other end is off`,
-        hint: 'check the switch, and whether the cable is in another network card',
-      },
-    ];
-  return [{ check, state: 'ok', message: `${wanted} on ${link.interface}` }];
-}
-
-function checkOtherDhcp({ name, dhcp, server }: Network, { otherServers }: ServerFacts): readonly Finding[] {
-  const probe = otherServers.get(name);
-  if (probe === undefined) return [];
-  const check = `other DHCP, ${name}`;
-  if (probe.kind === 'unheard')
-    return [{ check, state: 'warn', message: `farm could not look for other DHCP servers: ${probe.why}` }];
-  const others = probe.servers.filter((address) => address !== server);
-  const who = others.join(', ');
-  if (dhcp === 'full' && others.length > 0) {
-    return [
-      {
-        check,
-        state: 'bad',
-        message: `another DHCP server (${who}) gives out addresses here too, so a PC may take the wrong one and fail to boot`,
-        hint: `switch the other DHCP server off, or keep it and write \`dhcp: proxy\` in network ${name}`,
-      },
-    ];
-  }
-  if (dhcp === 'proxy' && others.length === 0) {
-    return [
-      {
-        check,
-        state: 'bad',
-        message: 'no DHCP server gives out addresses here, but `dhcp: proxy` needs one',
-        hint: `start the other DHCP server, or write \`dhcp: full\` in network ${name}`,
-      },
-    ];
-  }
-  return [
-    {
-      check,
-      state: 'ok',
-      message: others.length === 0 ? 'none' : `${who} gives out the addresses, as \`dhcp: ${dhcp}\` expects`,
     },
   ];
 }

@@ -7,7 +7,7 @@ import { type FilterInstruction, openFrameSocket } from '../../base/network/ethe
 import { encodeUdpFrame } from '../../protocols/dhcp/frame.ts';
 import { dhcpMessageTypes, option } from '../../protocols/dhcp/options.ts';
 import { broadcastFlag, type DhcpPacket, decodePacket, encodePacket } from '../../protocols/dhcp/packet.ts';
-import type { DhcpProbe } from './doctor.ts';
+import type { DhcpProbe } from './doctor-dhcp.ts';
 
 /** Servers probe an address before offering it: ISC for one second, Windows for up to two. */
 const offerTimeoutMs = 3000;

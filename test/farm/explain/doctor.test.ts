@@ -5,13 +5,8 @@ import { describe, expect, it } from 'vitest';
 import { ipv4 } from '../../../src/base/addresses.ts';
 import { parseFarm } from '../../../src/farm/config/config.ts';
 import type { Node } from '../../../src/farm/config/farm.ts';
-import {
-  diagnose,
-  type ServerFacts,
-  type ServerNic,
-  type TriedPort,
-  wantedPorts,
-} from '../../../src/farm/explain/doctor.ts';
+import { diagnose, type ServerFacts, type TriedPort, wantedPorts } from '../../../src/farm/explain/doctor.ts';
+import type { ServerNic } from '../../../src/farm/explain/doctor-nic.ts';
 import { tryPorts } from '../../../src/farm/explain/doctor-ports.ts';
 import type { Finding } from '../../../src/farm/explain/finding.ts';
 import { parseFilterTables } from '../../../src/farm/explain/firewall/tables.ts';

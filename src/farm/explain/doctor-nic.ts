@@ -1,0 +1,65 @@
+// Checks the server's interface and address in a network, for `farm doctor`. Pure.
+import type { Cidr } from '../../base/addresses.ts';
+import { cidrText, type Network } from '../config/farm.ts';
+import type { Finding } from './finding.ts';
+
+export interface ServerNic {
+  readonly up: boolean;
+  /** Link state; undefined if unknown. */
+  readonly carrier: boolean | undefined;
+  readonly addresses: readonly Cidr[];
+  readonly hasDefaultRoute?: boolean;
+}
+
+export function nicFindings(
+  { name, link, server, subnet }: Network,
+  nics: ReadonlyMap<string, ServerNic>,
+): readonly Finding[] {
+  if (link.kind !== 'direct') return [];
+  const check = `network ${name}`;
+  const wanted = `${server}/${subnet.prefix}`;
+  const found = nics.get(link.interface);
+  if (found === undefined) {
+    return [
+      {
+        check,
+        state: 'bad',
+        message: `there is no network interface ${link.interface}`,
+        hint: `correct \`interface\` in farm.yaml; this server's interfaces are ${[...nics.keys()].join(', ')}`,
+      },
+    ];
+  }
+  if (!found.up)
+    return [{ check, state: 'bad', message: `${link.interface} is down`, hint: `ip link set ${link.interface} up` }];
+  if (!found.addresses.some(({ address }) => address === server)) {
+    return [
+      {
+        check,
+        state: 'bad',
+        message: `${link.interface} does not have the address ${server}`,
+        hint: `run ip addr add ${wanted} dev ${link.interface}, and make it persistent in the network configuration`,
+      },
+    ];
+  }
+  const other = found.addresses.find(({ address, prefix }) => address === server && prefix !== subnet.prefix);
+  if (other !== undefined) {
+    return [
+      {
+        check,
+        state: 'warn',
+        message: `${link.interface} has the address ${cidrText(other)}, but farm.yaml says ${wanted}`,
+        hint: "use the same prefix length in farm.yaml and in this server's network configuration",
+      },
+    ];
+  }
+  if (found.carrier === false)
+    return [
+      {
+        check,
+        state: 'warn',
+        message: `nothing is plugged into ${link.interface}, or the device at the other end is off`,
+        hint: 'check the switch, and whether the cable is in another network card',
+      },
+    ];
+  return [{ check, state: 'ok', message: `${wanted} on ${link.interface}` }];
+}
