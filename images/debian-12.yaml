@@ -17,10 +17,10 @@ packages:
   - iputils-ping
   - procps
   - nodejs
-  - nfs-common   # for shared paths, with the rpc.statd that their locks need (docs/decisions/shared-paths.md)
+  - nfs-common   # for shared paths, with the rpc.statd that their locks need (farm docs decisions/shared-paths)
   - systemd-timesyncd   # takes the time from the server
   - netbase      # mount.nfs looks tcp up in its /etc/protocols
-  - libnss-systemd   # for `users` of farm.yaml (docs/decisions/overlays.md)
+  - libnss-systemd   # for `users` of farm.yaml (farm docs decisions/overlays)
   - openssh-server   # for farm ssh and farm cp
 
 # Unpacked, not installed: a node boots with farm's initramfs, not with one built by the package's scripts.

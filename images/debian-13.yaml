@@ -7,9 +7,9 @@ suite: trixie
 # distribution: debian        default; or ubuntu
 # mirror: http://ftp.de.debian.org/debian     default: the Debian mirror this server uses itself, else deb.debian.org
 # security: http://mirror.lan/debian-security  a copy of the archive of security fixes, or none; default: the distribution's own, on the internet
-# components: [main, non-free-firmware]      default: main; the other for firmware-bnx2 and the like (docs/images/building.md)
+# components: [main, non-free-firmware]      default: main; the other for firmware-bnx2 and the like (farm docs images/building)
 # keyring: ./site-archive-keyring.gpg         the mirror's keys; default: those of the distribution, in /usr/share/keyrings
-# repositories: { acme: { url: https://apt.example.org/debian, suite: stable, components: [main], key: ./acme.asc } }   (docs/images/software.md)
+# repositories: { acme: { url: https://apt.example.org/debian, suite: stable, components: [main], key: ./acme.asc } }   (farm docs images/software)
 # scripts: [./install.sh, run: COMMANDS]      these run as root in the image, after its packages and files are there
 # language: de_DE             or server, for the language of the machine that builds the image; default: C, which is English
 # translations: [libreoffice-l10n]   packages that are installed with the language at the end of their names, if the archive has them
@@ -29,16 +29,16 @@ packages:
   - iputils-ping
   - procps
   - nodejs
-  - nfs-common   # for shared paths, with the rpc.statd that their locks need (docs/decisions/shared-paths.md)
-  - libnss-systemd   # for `users` of farm.yaml (docs/decisions/overlays.md)
-  - criu         # migrates jobs (docs/decisions/jobs.md)
+  - nfs-common   # for shared paths, with the rpc.statd that their locks need (farm docs decisions/shared-paths)
+  - libnss-systemd   # for `users` of farm.yaml (farm docs decisions/overlays)
+  - criu         # migrates jobs (farm docs decisions/jobs)
   - systemd-timesyncd   # takes the time from the server
   - netbase      # mount.nfs looks tcp up in its /etc/protocols
   - openssh-server   # for farm ssh and farm cp
-  - nbd-client   # these three for `swap` of farm.yaml (docs/nodes/memory.md)
+  - nbd-client   # these three for `swap` of farm.yaml (farm docs nodes/memory)
   - dmsetup
   - nbdkit
-  - systemd-repart   # these two for `disks` of farm.yaml (docs/nodes/storage.md)
+  - systemd-repart   # these two for `disks` of farm.yaml (farm docs nodes/storage)
   - e2fsprogs
 
 # Unpacked, not installed: a node boots with farm's initramfs, not with one built by the package's scripts. Others are linux-image-cloud-amd64,
@@ -97,7 +97,7 @@ files:
   /etc/.updated: { content: "" }
   /var/.updated: { content: "" }
 
-  # CRIU cannot dump io_uring, which Node.js uses if it is available (docs/decisions/jobs.md).
+  # CRIU cannot dump io_uring, which Node.js uses if it is available (farm docs decisions/jobs).
   /etc/sysctl.d/50-farm-jobs.conf:
     content: |
       kernel.io_uring_disabled = 2

@@ -20,7 +20,7 @@ packages:
   - nfs-common
   - systemd-timesyncd   # takes the time from the server
   - netbase
-  - libnss-systemd   # for `users` of farm.yaml (docs/decisions/overlays.md)
+  - libnss-systemd   # for `users` of farm.yaml (farm docs decisions/overlays)
   - openssh-server   # for farm ssh and farm cp
 
 # For virtual machines, linux-image-virtual is smaller: it lacks most drivers of network cards.

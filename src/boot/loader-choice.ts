@@ -24,7 +24,7 @@ const autoLoaderOrder: Readonly<Record<BootableFirmware, readonly [string, ...st
 
 /** The price of shim, for messages: see set_sbat_uefi_variable in its sbat.c. */
 export const shimRisk =
-  "shim raises the firmware's SBAT level, which can stop an older Linux on the PC's disk from starting (docs/nodes/own-system.md)";
+  "shim raises the firmware's SBAT level, which can stop an older Linux on the PC's disk from starting (farm docs nodes/own-system)";
 
 /** True if a UEFI machine with these settings gets shim, at once or after a failed boot. */
 export function mayGetShim(choice: LoaderChoice, autoShim = true): boolean {

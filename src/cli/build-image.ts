@@ -80,7 +80,7 @@ export async function buildWithProgress(farm: string, recipe: string, sign = fal
     for (const note of firmwareNotes(initramfs.lacksFirmware)) progress.done(note);
     if (image.losingCapabilities.length > 0)
       progress.done(
-        `note: ${lostCapabilitiesMessage(image.losingCapabilities)}; docs/images/software.md says what to do`,
+        `note: ${lostCapabilitiesMessage(image.losingCapabilities)}; for what to do, see: farm docs images/software`,
       );
     followIds(farm, image.name, before, () => recordIds(farm, image.name, ids));
     const stored = findVersion(farm, `${image.name}/${image.version}`);

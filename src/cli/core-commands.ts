@@ -173,6 +173,11 @@ export const coreCommands: Readonly<Record<string, CommandEntry>> = {
     summary: 'run the farm on diskless QEMU machines',
     load: async () => (await import('./lab/lab.ts')).labCommand,
   },
+  docs: {
+    group: 'OTHER',
+    summary: 'print a page of the manual',
+    load: async () => (await import('./help/docs.ts')).docsCommand,
+  },
   completion: {
     group: 'OTHER',
     summary: 'print a shell completion script',

@@ -22,6 +22,12 @@ export const agentDirectory: string = join(packageRoot, 'dist', 'agent');
 export const pageDirectory: string = join(packageRoot, 'dist', 'page', 'files');
 export const outlinesFile: string = join(packageRoot, 'dist', 'cli', 'outlines.json');
 
+/** Returns the manual's directory. The Debian package has farm in /usr/share/farm, and that in /usr/share/doc/farm. */
+export function manualDirectory(): string {
+  const own = join(packageRoot, 'docs');
+  return existsSync(own) ? own : join(packageRoot, '..', 'doc', 'farm');
+}
+
 /** Returns how to call this program from the working directory: `farm` if it is installed, or its path. */
 export function commandName(): string {
   const installed = (process.env['PATH'] ?? '').split(delimiter).some((directory) => {

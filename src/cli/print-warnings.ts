@@ -8,5 +8,7 @@ export function printWarnings(findings: readonly Pick<Finding, 'message' | 'hint
 /** `drivers` are those of a new image's initramfs that lack their firmware. */
 export function firmwareNotes(drivers: readonly string[] = []): readonly string[] {
   if (drivers.length === 0) return [];
-  return [`note: no firmware for the drivers ${drivers.join(', ')}; some devices need it (docs/images/building.md)`];
+  return [
+    `note: no firmware for the drivers ${drivers.join(', ')}; some devices need it (farm docs images/building#firmware)`,
+  ];
 }

@@ -55,6 +55,11 @@ describe('the Debian package', () => {
     expect(targets.filter((path) => !existsSync(path))).toEqual([]);
   });
 
+  it('prints the sections that messages cite', () => {
+    const words = [join(root, 'usr/bin/farm'), 'docs', 'images/building#firmware'];
+    expect(execFileSync(process.execPath, words, { encoding: 'utf8' })).toMatch(/^## Firmware\n/);
+  });
+
   it('declares its dependencies', () => {
     const field = (name: string): string => dpkg('-f', deb, name).trim();
     expect([field('Version'), field('Architecture')]).toEqual([version, 'all']);

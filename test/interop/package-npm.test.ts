@@ -109,6 +109,7 @@ describe('installed by npm', () => {
   });
 
   it('has its recipes, manual pages, completion and service', () => {
+    expect(farm('docs', 'images/building#firmware')).toMatch(/^## Firmware\n/);
     farm('man', '--out', join(top, 'man'));
     expect(execFileSync('man', ['-P', 'cat', '-l', join(top, 'man/farm.1')], { encoding: 'utf8', env })).toContain(
       'add-node',

@@ -4,6 +4,7 @@ import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import manifest from '../../package.json' with { type: 'json' };
+import { sections } from '../../src/cli/help/manual.ts';
 import { top } from './logged.ts';
 
 const filesBelow = (folder: string): readonly string[] =>
@@ -23,18 +24,7 @@ const files = [...pages, ...sources, ...filesBelow('docs')];
 const textOf = (path: string): string => readFileSync(join(top, path), 'utf8');
 
 /** The anchors that GitHub gives to the headings of a page. */
-function anchors(page: string): ReadonlySet<string> {
-  const headings = [...textOf(page).matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) => heading);
-  return new Set(
-    headings.map((heading) =>
-      heading
-        .toLowerCase()
-        .replace(/[^\p{L}\p{N}\s_-]/gu, '')
-        .trim()
-        .replaceAll(' ', '-'),
-    ),
-  );
-}
+const anchors = (page: string): ReadonlySet<string> => new Set(sections(textOf(page)).map(({ anchor }) => anchor));
 
 /** Returns true if the link `target`, as written in `page`, leads to a file and, with a `#`, to a heading. */
 function linkResolves(page: string, target: string): boolean {

@@ -23,7 +23,7 @@ const selectedDescriptor = 511;
  * Target of `lastexec`, which explains in `ls -l` why the name does not work. The target does not exist: opening fails
  * with ENOENT, creating with EPERM.
  */
-const lastexecReason = 'unknown: Linux tells no file system which process asks, docs mfs.md';
+const lastexecReason = 'unknown: Linux tells no file system which process asks';
 
 /** Returns the directory. `self` is this node's id; `members` returns all nodes of the map, this one included. */
 export function mfsDirectory(self: number, members: () => readonly MfsMember[]): LiveDirectory {

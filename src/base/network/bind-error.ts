@@ -13,7 +13,7 @@ export interface WantedPort {
 export function otherNfsServerHint(port: number): string {
   return port === 2049
     ? "; if it is this machine's own NFS server, limit that to another address: host= under [nfsd] in /etc/nfs.conf, " +
-        'or Bind_Addr for nfs-ganesha (docs/nodes/storage.md)'
+        'or Bind_Addr for nfs-ganesha (farm docs nodes/storage#farm-on-a-machine-with-its-own-nfs-server)'
     : '';
 }
 

@@ -19,7 +19,7 @@ export class InvalidConfigError extends FarmError {
   readonly withoutPositions: string;
 
   constructor(message: string, withoutPositions: string) {
-    super('config.invalid', message, `correct ${configFile}; docs/reference/farm.yaml.md describes every key`);
+    super('config.invalid', message, `correct ${configFile}; for every key, see: farm docs reference/farm.yaml`);
     this.withoutPositions = withoutPositions;
   }
 }

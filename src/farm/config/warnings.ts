@@ -31,7 +31,7 @@ export function configWarnings(farm: Farm): readonly ConfigWarning[] {
 
 /** Arguments for other initramfs images, each with farm's way. */
 const ignoredArguments: readonly (readonly [RegExp, string])[] = [
-  [/^(ip|bond|vlan|team|bridge|ifname|bootdev)=/, 'describe the network with `interfaces` (docs/nodes/networks.md)'],
+  [/^(ip|bond|vlan|team|bridge|ifname|bootdev)=/, 'describe the network with `interfaces` (farm docs nodes/networks)'],
   [/^(net\.ifnames|biosdevname)=1$/, 'NICs keep the names ethN, and have their stable names as altnames'],
   [/^(root|nfsroot|rootflags|rootfstype)=/, 'choose the root with `image` and `root`'],
   [/^init=|^(rd\.)?break\b|^rd\.shell\b/, 'for a shell, use: farm boot NODE shell'],

@@ -161,7 +161,7 @@ function validateMachine(farm: Farm, machine: NewNode): readonly FarmError[] {
         ),
       );
   for (const message of extra === undefined ? [] : extraKeyErrors(extra))
-    errors.push(new FarmError('node.value', message, 'docs/reference/farm.yaml.md describes every key'));
+    errors.push(new FarmError('node.value', message, 'for every key, see: farm docs reference/farm.yaml'));
   return errors;
 }
 

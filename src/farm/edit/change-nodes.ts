@@ -168,7 +168,7 @@ async function edit(
     throw new FarmError(
       'node.value',
       error.withoutPositions,
-      'nothing was changed; docs/reference/farm.yaml.md describes every key',
+      'nothing was changed; for every key, see: farm docs reference/farm.yaml',
       error,
     );
   }

@@ -270,13 +270,13 @@ function configText(values: {
   loginKey: string;
 }): string {
   return `# A farm of diskless machines. Edit by hand as you like: commands that change this file keep your comments.
-# Every key is described in docs/reference/farm.yaml.md.
+# For every key, see: farm docs reference/farm.yaml
 
 name: ${yamlScalarText(values.name)}
 domain: ${yamlScalarText(values.domain)}
 
 ${switchLines('farm', '')}
-# PCs with Secure Boot need shim, which can stop an older Linux on their disks from starting: docs/nodes/own-system.md.
+# PCs with Secure Boot need shim, which can stop an older Linux on their disks from starting (farm docs nodes/own-system).
 # With false, only nodes whose loader is set to shim get it. With true, so does any UEFI PC after a failed boot.
 auto_shim: ${values.autoShim}
 # After farm boot NODE local, a UEFI PC starts its disk by itself. A loader could make BitLocker ask for its key.

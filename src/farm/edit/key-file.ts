@@ -11,7 +11,7 @@ import { runAsServerHint } from './control-client.ts';
 const keyPattern = /^[0-9a-f]{64}$/;
 
 export const lostKeyHint =
-  'mount its disk, or restore it from a backup; docs/server/failures.md says how to make a new one';
+  'mount its disk, or restore it from a backup; to make a new one, see: farm docs server/failures';
 
 function keyFile(directory: string): string {
   return join(stateDirectory(directory), 'key');

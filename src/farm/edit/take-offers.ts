@@ -135,7 +135,7 @@ function notesOn(drafts: readonly Draft[]): readonly string[] {
     ),
     ...note(
       changedIn('disks'),
-      'the imported `disks` are partitioned at the next boot if they are blank; one with partitions stays unused until you wipe it (docs/nodes/storage.md)',
+      'the imported `disks` are partitioned at the next boot if they are blank; one with partitions stays unused until you wipe it (farm docs nodes/storage)',
     ),
   ];
 }

@@ -17,7 +17,7 @@ export function containerFindings(farm: Farm, { files }: FarmOverlay): readonly 
     check: 'containers',
     state: 'warn',
     message: `only root can run Podman: ${why}`,
-    hint: `${hint} (docs/jobs/containers.md)`,
+    hint: `${hint} (farm docs jobs/containers)`,
   }));
 }
 

@@ -52,7 +52,7 @@ function* missingPrograms(images: Images, profile: Profile): Iterable<Warning> {
     yield {
       check: 'interfaces',
       message: `image ${profile.image} has neither systemd-networkd nor NetworkManager, which \`interfaces\` needs`,
-      hint: `${hint('one of them')}, or write templates for its own network service (docs/nodes/networks.md)`,
+      hint: `${hint('one of them')}, or write templates for its own network service (farm docs nodes/networks)`,
     };
   for (const [key, path, name] of needed) {
     if (hasProgram(root, basename(path))) continue;
@@ -97,7 +97,7 @@ function* quotaWarnings({ users, userQuota }: Farm, { mounts }: Profile): Iterab
       yield {
         check: 'mounts',
         message: `the quotas of farm.yaml do not apply to the homes in ${name}, which another server has`,
-        hint: 'set quotas on that server (docs/nodes/storage.md)',
+        hint: 'set quotas on that server (farm docs nodes/storage)',
       };
 }
 

@@ -30,7 +30,7 @@ const readBy = (path: RegExp, program: string, name: string): Rule => ({
   path,
   applies: ({ inImage }) => inImage('etc') && !inImage(program),
   message: `no image has ${name}, which would read it`,
-  hint: 'describe the network with `interfaces` in farm.yaml (docs/nodes/networks.md)',
+  hint: 'describe the network with `interfaces` in farm.yaml (farm docs nodes/networks)',
 });
 
 const appliedBy = (path: RegExp, command: string): Rule => ({

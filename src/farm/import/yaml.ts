@@ -39,7 +39,7 @@ function ownNode(name: string, fields: Fields, read: ReadValue): ListedNode {
       if (result === undefined)
         throw wrongValue(
           `${key} cannot be ${JSON.stringify(value)}`,
-          'docs/reference/farm.yaml.md describes every key',
+          'for every key, see: farm docs reference/farm.yaml',
         );
       return result;
     });

@@ -42,7 +42,7 @@ export function examineMachine(): Machine {
 
 /** `mask --now` would leave nfsd's threads running, since a masked unit has no command that stops them. */
 const ownServerHint =
-  'if it serves your own exports, remove `nfsd` from farm.yaml, and use `mounts` (docs/nodes/storage.md); ' +
+  'if it serves your own exports, remove `nfsd` from farm.yaml, and use `mounts` (farm docs nodes/storage); ' +
   'otherwise run: systemctl stop nfs-server; systemctl mask nfs-server';
 
 export function machineObstacle(machine: Machine): FarmError | undefined {

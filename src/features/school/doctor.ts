@@ -53,7 +53,7 @@ function importFindings(farm: Farm): readonly Finding[] {
   if (record === undefined) return [];
   const message = `farm.yaml lacks the changes from the import of ${printable(record.source)}; an older file may have been saved over it`;
   const hint =
-    'delete no home, and put the newer file back or see docs/reference/commands/user.md; ' +
+    'delete no home, and put the newer file back or see: farm docs reference/commands/user; ' +
     'if this is intended, run farm user undo';
   return [{ check: 'accounts', state: 'warn', message, hint }];
 }

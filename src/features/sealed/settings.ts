@@ -21,14 +21,14 @@ export const settings = defineSettings({
   initSwitch: {
     key: 'sealed',
     place: 'farm',
-    comment: "Keep users' files from laptops on the network, and from root on other nodes (docs/server/security.md):",
+    comment: "Keep users' files from laptops on the network, and from root on other nodes (farm docs server/security):",
     furtherComments: [
       'In a sealed farm, programs migrate by themselves only to these nodes, whose root can act as their users:',
       'trusted_nodes: n[1-4]',
     ],
     notice: (farm) =>
       isSealed(farm)
-        ? 'In a sealed farm, programs migrate by themselves only to the trusted_nodes of farm.yaml. There are none yet (docs/jobs/sealed.md).'
+        ? 'In a sealed farm, programs migrate by themselves only to the trusted_nodes of farm.yaml. There are none yet (farm docs jobs/sealed).'
         : undefined,
     optionHelp: 'trust neither the network nor root on a node; recommended for classrooms',
     question: async (farm) =>

@@ -92,7 +92,7 @@ async function queueFindings(farm: Farm, statuses: readonly NodeStatus[], now: n
       : [
           warning(
             `${foldNames(outside)}: the node is not in the queue, because its image has no Slurm that the controller can use`,
-            'build the image again from its recipe, which adds Slurm: farm image build NAME; or see docs/images/importing.md',
+            'build the image again from its recipe, which adds Slurm: farm image build NAME; or see: farm docs images/importing',
           ),
         ]),
     ...refusalFindings(farm, recent),

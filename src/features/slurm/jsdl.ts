@@ -169,7 +169,7 @@ export function sbatchArguments(text: string, file: string): readonly string[] {
     throw new FarmError(
       'jsdl.invalid',
       `${file}:${error.message}`,
-      'docs/reference/commands/job.md lists the elements that are taken',
+      'for the elements that are taken, see: farm docs reference/commands/job',
     );
   }
 }

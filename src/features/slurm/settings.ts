@@ -75,6 +75,6 @@ export function requireBatch({ batch }: { readonly batch: BatchSetting | undefin
   throw new FarmError(
     'batch.off',
     'this farm has no batch queue',
-    'write `batch: slurm` into farm.yaml; docs/jobs/slurm.md explains the setup',
+    'write `batch: slurm` into farm.yaml; for the setup, see: farm docs jobs/slurm',
   );
 }

@@ -30,7 +30,7 @@ function configurationFindings(farm: Farm, path: string): readonly Finding[] {
     return hasSlurm(farm) ? [{ check, state: 'bad', message, hint: 'make it a plain file, with mode 600' }] : [];
   }
   if (!existsSync(path))
-    return [{ check, state: 'bad', message: `there is no ${path}`, hint: 'docs/nodes/ldap.md has an example' }];
+    return [{ check, state: 'bad', message: `there is no ${path}`, hint: 'for an example, see: farm docs nodes/ldap' }];
   if ((statSync(path).mode & 0o077) !== 0)
     return [{ check, state: 'bad', message: `others may read ${path}, so SSSD refuses it`, hint: `chmod 600 ${path}` }];
   // A user who may not read the file cannot check it.

@@ -140,7 +140,7 @@ function users(image: ReportedImage): Verdict {
   if (userdb === 'old')
     return no(
       `those of farm.yaml need systemd ${traits.oldestUserdb}, and this is ${traits.systemdVersion(root)}`,
-      'take them from a directory, with SSSD: docs/nodes/ldap.md',
+      'take them from a directory, with SSSD (farm docs nodes/ldap)',
     );
   if (userdb === 'absent') return no('the root has no nss-systemd', install(image, 'libnss-systemd'));
   if (traits.pamFiles(root, 'auth').length > 0) return yes();

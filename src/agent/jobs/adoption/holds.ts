@@ -10,7 +10,7 @@ export interface Hold {
 }
 
 export const otherWaysHint =
-  'for other ways to spread such work, see "Which way for which work" in the manual (docs/jobs/which-way.md)';
+  'for other ways to spread such work, see "Which way for which work" (on the server: farm docs jobs/which-way)';
 
 export function holdFor(objection: NonNullable<ReturnType<Prospect['objection']>>): Hold {
   switch (objection.kind) {

@@ -20,7 +20,7 @@ export function diskNameWarnings(
   return [
     {
       message: `disks of ${nodes}: ${devices} can be another disk at each boot, so farm may set up a blank disk that you did not mean`,
-      hint: 'name each disk as in /dev/disk/by-path or by-id on the node (docs/nodes/storage.md)',
+      hint: 'name each disk as in /dev/disk/by-path or by-id on the node (farm docs nodes/storage)',
     },
   ];
 }

@@ -45,6 +45,6 @@ function hintFor({ driver, firmware }: LackingDevice, { directory }: Farm, image
     const { suite = '', packages = {} } = readManifest(join(imagesDirectory(directory), image, 'current')) ?? {};
     return firmwareHint(firmware, { name: image, suite, packages });
   }
-  const hint = `give image ${image} a newer kernel, or the vendor's driver (docs/images/software.md#drivers)`;
+  const hint = `give image ${image} a newer kernel, or the vendor's driver (farm docs images/software#drivers)`;
   return driver === undefined ? hint : `\`dmesg\` on the node tells why; if the device is too new, ${hint}`;
 }

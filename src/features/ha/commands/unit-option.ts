@@ -27,7 +27,7 @@ export const extendUnit: Extension = (command, features) => {
 function writeHaFiles(farm: Farm, units: readonly UnitFile[], out: string | undefined): void {
   const { ha, directory } = farm;
   const refusal = (message: string, hint: string): FarmError => new FarmError('unit.ha', message, hint);
-  if (ha === undefined) throw refusal('farm.yaml has no `ha`', 'docs/server/second-server.md has an example');
+  if (ha === undefined) throw refusal('farm.yaml has no `ha`', 'for an example, see: farm docs server/second-server');
   if (out === undefined) throw refusal('the files hold secrets, and are not printed', 'add --out DIR');
   if (!ha.servers.some(({ name }) => name === hostname()))
     throw refusal(`this machine, ${hostname()}, is not in \`ha.servers\``, 'name the servers as uname -n does');
