@@ -12,6 +12,7 @@ export const requestSchema = z.discriminatedUnion('do', [
     signal: z.enum(['SIGTERM', 'SIGKILL', 'SIGINT', 'SIGHUP', 'SIGSTOP', 'SIGCONT']),
   }),
   z.object({ do: z.literal('restart-serve') }),
+  z.object({ do: z.literal('restart-router'), options: z.array(z.string()).readonly() }),
   z.object({ do: z.literal('down') }),
   /** Pauses the lab and saves its memory. It resumes on request or disconnect. */
   z.object({ do: z.literal('save'), directory: z.string() }),

@@ -36,6 +36,21 @@ export function tpmDirectory(directory: string, machine: string): string {
   return join(directory, `${machine}.tpm`);
 }
 
+/** The messages of the router's dnsmasq. */
+export function routerLog(directory: string): string {
+  return join(directory, 'router.log');
+}
+
+/** The leases of the router's dnsmasq. */
+export function routerLeases(directory: string): string {
+  return join(directory, 'router.leases');
+}
+
+/** The router's network namespace, for nsenter(1). It is mounted there only inside the lab. */
+export function routerNamespace(directory: string): string {
+  return join(directory, 'router.netns');
+}
+
 /** A saved machine's zstd-compressed memory; absent if it was powered off. */
 export function memoryFile(saved: string, machine: string): string {
   return join(saved, `${machine}.memory.zst`);

@@ -1,9 +1,9 @@
 // A lab's configuration with defaults applied. `startLab` writes it to a file for the supervisor.
 
 import * as z from 'zod';
-import type { Ipv4, Mac } from '../base/addresses.ts';
-import { parseIpv4, parseMac } from '../base/addresses.ts';
+import { type Mac, parseMac } from '../base/addresses.ts';
 import { FarmError } from '../base/errors.ts';
+import { ipv4Schema, routerSchema } from './router-plan.ts';
 
 /** The NICs for which QEMU has an iPXE option ROM, for BIOS and UEFI. */
 export const nicModels = [
@@ -68,10 +68,9 @@ export const networkSchema = z.object({
   /** The farm's interface name, reused for the lab's bridge so that farm.yaml works unchanged. */
   interface: z.string(),
   /** The server's address in that network. */
-  address: z.object({
-    address: z.custom<Ipv4>((value) => typeof value === 'string' && parseIpv4(value) !== undefined),
-    prefix: z.number(),
-  }),
+  address: z.object({ address: ipv4Schema, prefix: z.number() }),
+  /** The network's router, if it has one. */
+  router: routerSchema.optional(),
 });
 
 const macSchema = z.custom<Mac>((value) => typeof value === 'string' && parseMac(value) === value);

@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { errorMessage, FarmError } from '../base/errors.ts';
 import { installCommand } from '../base/installed/packages.ts';
 import type { RunOptions } from '../base/processes.ts';
-import { run } from '../base/processes.ts';
+import { isInstalled, run } from '../base/processes.ts';
 import {
   type LabStatus,
   type PowerAction,
@@ -19,7 +19,7 @@ import {
   type ServeSignal,
   sendLabRequest,
 } from './control.ts';
-import { consoleLog, labLog, planFile, processFile, serveLog, variablesFile } from './lab-files.ts';
+import { consoleLog, labLog, planFile, processFile, routerLeases, serveLog, variablesFile } from './lab-files.ts';
 import {
   isServerVm,
   type LabNetwork,
@@ -98,6 +98,8 @@ export interface Lab {
   killServe(signal: ServeSignal): Promise<LabStatus>;
   /** Restarts the server and waits until it is ready. */
   restartServe(): Promise<LabStatus>;
+  /** Restarts the router with these further options of dnsmasq, and without its leases. */
+  restartRouter(options: readonly string[]): Promise<LabStatus>;
   /** Returns the file with everything that the machine's console printed. */
   consoleLog(machine: string): string;
   /** Returns the unix socket of the machine's serial console, which takes one client at a time. */
@@ -193,6 +195,7 @@ function attach(lab: LabProcess, plan: LabPlan): Lab {
     power: (machine, action) => sendLabRequest(socket, { do: 'power', machine, action }),
     killServe: (signal) => sendLabRequest(socket, { do: 'kill-serve', signal }),
     restartServe: () => sendLabRequest(socket, { do: 'restart-serve' }),
+    restartRouter: (options) => sendLabRequest(socket, { do: 'restart-router', options }),
     consoleLog: (machine) => consoleLog(directory, machine),
     consoleSocket: (machine) => machineSockets(plan.sockets, machine).serial,
     exec: (command, args, options = {}) => run(...enter(resolve(options.cwd ?? '.'), command, args), options),
@@ -269,6 +272,13 @@ function copyMachineState({ machines, saved, directory }: LabPlan): void {
   }
 }
 
+/** A resumed router has the leases of the saved one, and a new router has none. */
+function prepareRouterLeases({ network, saved, directory }: LabPlan): void {
+  if (network.router === undefined) return;
+  if (saved === undefined) writeFileSync(routerLeases(directory), '');
+  else copyFileSync(routerLeases(saved), routerLeases(directory));
+}
+
 /** Returns the words that run a program in new namespaces. Throws `FarmError` naming what is missing. */
 async function inNamespaces(nics: readonly NicModel[]): Promise<readonly string[]> {
   // The shell is pid 1: it reaps orphans, unlike Node, and exits with the supervisor, killing the rest
@@ -287,6 +297,8 @@ export async function startLab(options: LabOptions): Promise<Lab> {
   const machines = planMachines(options.machines);
   networkCommands(options.network, machines); // validates the interface name early
   if (machines.some((machine) => machine.tpm)) requireSwtpm();
+  if (options.network.router !== undefined && !isInstalled('dnsmasq'))
+    throw new FarmError('lab.programs', "the lab's router needs dnsmasq in the PATH", installCommand('dnsmasq-base'));
   const hasServerVm = isServerVm(options.serve);
   const wrapper = hasServerVm ? [] : await inNamespaces(machines.map((machine) => machine.card));
   if (findLab(directory) !== undefined) {
@@ -312,6 +324,7 @@ export async function startLab(options: LabOptions): Promise<Lab> {
   for (const path of [serveLog(directory), ...names.map((name) => consoleLog(directory, name))])
     writeFileSync(path, '', { mode: 0o600 });
   copyMachineState(plan);
+  prepareRouterLeases(plan);
   const supervisor = options.supervisor ?? fileURLToPath(new URL('../lab/supervisor.js', import.meta.url));
   const logFile = openSync(labLog(directory), 'w', 0o600);
   const [command = '', ...args] = [...wrapper, process.execPath, supervisor, planFile(directory)];

@@ -1,6 +1,6 @@
 // Describes the lab's network for ip-batch(8): a bridge in place of the server's interface, and one tap for each
 // NIC.
-import { ipv4Bytes, type Mac, macFromBytes } from '../base/addresses.ts';
+import { type Ipv4, ipv4Bytes, type Mac, macFromBytes } from '../base/addresses.ts';
 import { FarmError } from '../base/errors.ts';
 import type { LabNetwork, MachinePlan } from './lab-plan.ts';
 
@@ -14,8 +14,13 @@ export function otherTapName(tap: string, index: number): string {
   return `${tap}-${index + 1}`;
 }
 
+/** Returns a MAC address that follows from a host's IP address, so that it is the same in a resumed lab. */
+export function fixedMac(address: Ipv4): Mac {
+  return macFromBytes(Buffer.concat([Buffer.from([0x02, 0x00]), ipv4Bytes(address)]));
+}
+
 export function serverMac({ address }: LabNetwork): Mac {
-  return macFromBytes(Buffer.concat([Buffer.from([0x02, 0x00]), ipv4Bytes(address.address)]));
+  return fixedMac(address.address);
 }
 
 /**

@@ -2,7 +2,7 @@
 import { copyFileSync } from 'node:fs';
 import { errorMessage, FarmError } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
-import { memoryFile, variablesFile } from './lab-files.ts';
+import { memoryFile, routerLeases, variablesFile } from './lab-files.ts';
 import type { LabPlan } from './lab-plan.ts';
 import type { Machine } from './machine.ts';
 import { hardwareOf, readSaved, writeSaved } from './saved-lab.ts';
@@ -62,6 +62,7 @@ export class LabSaver {
       copyTpmState(name, this.plan.directory, directory);
     }
     const { network, machines } = this.plan;
+    if (network.router !== undefined) copyFileSync(routerLeases(this.plan.directory), routerLeases(directory));
     writeSaved(directory, {
       network,
       machines,

@@ -13,6 +13,7 @@ import { isServerVm, parsePlan } from './lab-plan.ts';
 import { lineSplitter } from './line-splitter.ts';
 import { Machine } from './machine.ts';
 import { networkCommands, tapName } from './network.ts';
+import { LabRouter } from './router.ts';
 import { LabSaver } from './saving.ts';
 import { ServeProcess } from './serve-process.ts';
 import { openServerSockets, serverVmCommand } from './server-vm.ts';
@@ -36,6 +37,8 @@ const machines = plan.machines.map((machine, index) => {
   };
   return new Machine(machine, tapName(index), paths, log);
 });
+
+const router = plan.network.router && new LabRouter(plan.network.router, plan.network, plan.directory, log);
 
 const saving = new LabSaver(plan, machines, serve, log);
 
@@ -84,6 +87,9 @@ async function perform(request: Request, connection: Socket): Promise<void> {
     case 'restart-serve':
       await serve.kill('SIGTERM');
       return serve.start();
+    case 'restart-router':
+      if (router === undefined) throw new FarmError('lab.router', 'the lab has no router', 'start it with --router');
+      return router.restart(request.options);
     case 'power': {
       const machine = machines.find((candidate) => candidate.plan.name === request.machine);
       if (machine === undefined) {
@@ -142,6 +148,7 @@ async function start(): Promise<void> {
   await listen();
   if (isServerVm(plan.serve)) await openServerSockets(plan, plan.serve);
   else await run('ip', ['-batch', '-'], { input: networkCommands(plan.network, plan.machines).join('\n') });
+  await router?.start();
   if (plan.saved !== undefined) return saving.resume(plan.saved);
   await serve.start();
   if (plan.powerOn) for (const machine of machines) await machine.power('on');

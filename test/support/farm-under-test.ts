@@ -12,6 +12,7 @@ import type { NodeStatus } from '../../src/farm/machines/status-response.ts';
 import { emulationKernelArgs, type Lab, type LabOptions, labKernelArgs, startLab } from '../../src/lab/lab.ts';
 import { consoleLog } from '../../src/lab/lab-files.ts';
 import type { ServeCommand } from '../../src/lab/lab-plan.ts';
+import { planRouter } from '../../src/lab/router-plan.ts';
 import { waitForText } from './wait-for-text.ts';
 
 export const top: string = fileURLToPath(new URL('../..', import.meta.url));
@@ -107,6 +108,7 @@ export async function labOf(
     tpm = false,
     program,
     masksNothing = false,
+    router,
   }: {
     readonly memoryMiB?: number;
     readonly machines?: LabOptions['machines'];
@@ -116,15 +118,22 @@ export async function labOf(
     readonly program?: string;
     /** Starts the units that a lab leaves out, as a real PC does. */
     readonly masksNothing?: boolean;
+    /** Adds a router, whose dnsmasq gets these further options. */
+    readonly router?: readonly string[];
   } = {},
 ): Promise<Lab> {
   const { nodes, networks } = loadFarm(directory);
   const [network] = networks;
   if (network === undefined) throw new Error(`no network in ${directory}`);
+  const address = { address: network.server, prefix: network.subnet.prefix };
   return await startLab({
     directory: join(directory, '.lab'),
     farmDirectory: directory,
-    network: { interface: network.link.interface, address: { address: network.server, prefix: network.subnet.prefix } },
+    network: {
+      interface: network.link.interface,
+      address,
+      ...(router !== undefined && { router: { ...planRouter(address), options: router } }),
+    },
     machines:
       machines ??
       nodes.flatMap(({ name, mac }) =>

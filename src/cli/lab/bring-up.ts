@@ -7,7 +7,7 @@ import type { Mac } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { imagesDirectory, labDirectory } from '../../farm/config/directory.ts';
-import type { Node } from '../../farm/config/farm.ts';
+import type { Network, Node } from '../../farm/config/farm.ts';
 import { type Farm, macsOf } from '../../farm/config/farm.ts';
 import { addNodes } from '../../farm/edit/add-nodes.ts';
 import { chooseAccelerator } from '../../lab/accelerator.ts';
@@ -21,6 +21,7 @@ import {
   type ServeCommand,
 } from '../../lab/lab-plan.ts';
 import { requireNamespaces } from '../../lab/namespaces.ts';
+import { planRouter, type RouterPlan } from '../../lab/router-plan.ts';
 import { findSocketDirectory, machineSockets } from '../../lab/socket-paths.ts';
 import { commandName, commandPath } from '../package.ts';
 import { table } from '../text.ts';
@@ -44,6 +45,8 @@ export interface LabUpOptions {
   readonly tpm?: boolean;
   readonly nics?: number;
   readonly disks?: number;
+  /** Adds a router that leases addresses. */
+  readonly router?: boolean;
   /** Leave the lab running after this command exits. */
   readonly keep: boolean;
   /** Runs the server in a virtual machine that boots this image, which needs no privilege. */
@@ -62,12 +65,14 @@ export async function bringUpLab(directory: string, count: number | undefined, c
       "the farm has no network on this server's interfaces",
       'add one to farm.yaml',
     );
-  const { keep, signal, accel, serverImage: image, nics = 1, disks = 0, ...chosen } = choice;
+  const { keep, signal, accel, serverImage: image, nics = 1, disks = 0, router = false, ...chosen } = choice;
   const accelerator = await announceAccelerator(directory, farm, accel);
   const hardware = { firmware: 'bios' as const, ...chosen, accelerator };
+  const address = { address: network.server, prefix: network.subnet.prefix };
   const labNetwork = {
     interface: network.link.interface,
-    address: { address: network.server, prefix: network.subnet.prefix },
+    address,
+    ...(router && { router: announceRouter(network, planRouter(address, network.router)) }),
   };
   return startLab({
     directory: labDirectory(directory),
@@ -88,6 +93,15 @@ export async function bringUpLab(directory: string, count: number | undefined, c
     keep,
     signal,
   });
+}
+
+function announceRouter({ name, dhcp }: Network, router: RouterPlan): RouterPlan {
+  console.error(`router: ${router.address}, which leases ${router.pool.first}-${router.pool.last}`);
+  if (dhcp === 'full')
+    console.error(
+      `warning: farm gives out addresses too; to leave that to the router, set networks.${name}.dhcp to proxy`,
+    );
+  return router;
 }
 
 export function accelOption(): Option {

@@ -37,6 +37,7 @@ export function labCommand(): Command {
         .option('--tpm', 'give each machine a TPM 2.0')
         .option('--nics <count>', 'NICs per machine, all on one switch (default: 1)', numberArgument(1, 8))
         .option('--disks <count>', 'disks of 4 GB per machine (default: 0)', numberArgument(0, 8))
+        .option('--router', "add a router with DHCP and DNS (dnsmasq) to the lab's network")
         .action(async (machines: number | undefined, options: UpOptions, command: Command) => {
           const farm = directory(command);
           const { memory, ...choice } = options;
@@ -140,6 +141,7 @@ interface UpOptions {
   readonly tpm?: boolean;
   readonly nics?: number;
   readonly disks?: number;
+  readonly router?: boolean;
 }
 
 function romArgument(text: string): Rom {
