@@ -36,7 +36,7 @@ it('a superseded server refuses every command that edits the farm', async () => 
         if (await isAllowed(command)) allowed.push(`${group.name()}:${command.name()}`);
   }
   // These only read the farm, need a running server, or check for themselves.
-  const expected = `backup:list boot completion console cp ctl demo dhcp doctor explain image:diff image:list
+  const expected = `backup:list boot completion console cp ctl demo dhcp docs doctor explain image:diff image:list
     image:verify init job lab leases log man map media nfsd nginx node:export node:list node:show overlay:diff overlay:list
     overlay:show page:open power private:conflicts private:diff private:list render serve ssh standby status top unit
     user:classes user:handouts user:imports user:list user:usage verify`;

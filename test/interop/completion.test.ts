@@ -26,7 +26,7 @@ it('bash completes commands, options and nodes', () => {
   try {
     execFileSync(join(top, 'bin', 'farm'), ['init', directory, '--interface', 'eth1', '--address', '10.11.0.1/24']);
     execFileSync(join(top, 'bin', 'farm'), ['-C', directory, 'add-node', '52:54:00:00:00:01', '52:54:00:00:00:02']);
-    expect(ask('doc')).toBe('doctor');
+    expect(ask('doct')).toBe('doctor');
     expect(ask('node', 'show', 'n')).toBe('n1 n2');
     expect(ask('add-node', '--disc')).toBe('--discover');
   } finally {
