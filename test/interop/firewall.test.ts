@@ -14,6 +14,8 @@ const unsealed = parseFarm(
   '/srv',
 );
 
+const lowPorts = 'udp dport 1-9999 accept; tcp dport 1-9999 accept';
+
 async function setRules(rules: string): Promise<void> {
   await lab.sh(`nft 'add table inet own; delete table inet own; table inet own {
     set lan { type ifname; elements = { "eth0", "eth1", "eth2" }; }
@@ -25,7 +27,8 @@ async function setRules(rules: string): Promise<void> {
 
 /** Returns what doctor would say of the same rules for an unsealed farm. */
 async function unsealedFinding(): Promise<string | undefined> {
-  return firewallFindings(unsealed, parseFilterTables({ nftables: await lab.sh('nft list ruleset') }))[0]?.message;
+  const [finding] = firewallFindings(unsealed, parseFilterTables({ nftables: await lab.sh('nft list ruleset') }), []);
+  return `${finding?.state}: ${finding?.message}`;
 }
 
 beforeAll(() => lab.start());
@@ -37,14 +40,20 @@ it('finds a final reject in a chain whose policy is accept', async () => {
 });
 
 it.each([
-  ['policy drop; ip saddr 10.11.0.0/24 accept', /blocks 67\/udp on eth1$/],
-  ['udp dport 60-70 udp dport != 67 drop comment "no accept"', /blocks 69\/udp on eth1$/],
-  ['policy drop; udp dport 1-9999 accept; tcp dport 1-9999 accept', /blocks 10809\/tcp on eth1$/],
-  ['iifname vmap { "eth0" : accept, "eth1" : jump closed }', /blocks 67/],
-  ['policy drop; goto empty; accept', /blocks 67/],
-  ['policy drop; meta mark 7 accept; meta nfproto ipv6 accept', /blocks 67/],
-  ['policy drop; iifname @lan ct state new accept', /^no rule/],
-  ['iifname != "eth*" drop; ct state invalid drop; limit rate over 9/second drop', /^no rule/],
+  ['policy drop; ip saddr 10.11.0.0/24 accept', /^bad.* blocks 67\/udp on eth1$/],
+  ['policy drop; ip saddr 10.11.0.2-10.11.0.99 accept; udp dport 67 accept', /^ok/],
+  ['udp dport 60-70 udp dport != 67 drop comment "no accept"', /^bad.* blocks 69\/udp on eth1$/],
+  [`policy drop; ct state established accept; ${lowPorts}`, /^warn.* blocks 10809\/tcp on eth1$/],
+  [`policy drop; tcp dport 10809 accept; ${lowPorts}`, /^bad.* blocks the replies to TFTP's data on eth1$/],
+  ['iifname vmap { "eth0" : accept, "eth1" : jump closed }', /^bad.* blocks 67/],
+  ['policy drop; goto empty; accept', /^bad.* blocks 67/],
+  ['policy drop; meta nfproto ipv6 accept; icmp type echo-request accept; ct status dnat accept', /^bad.* blocks 67/],
+  ['policy drop; meta mark 7 tcp dport 22 accept; ip6 saddr fe80::/10 accept', /^bad.* blocks 67/],
+  ['policy drop; meta mark 7 accept', /^warn.* may block 67/],
+  ['policy drop; ether saddr 52:54:00:00:00:01 accept', /^warn.* may block 67/],
+  ['policy drop; iifname . meta l4proto { "eth1" . tcp, "eth1" . udp } accept', /^warn.* may block 67/],
+  ['policy drop; iifname @lan ct state { new, established } accept', /^ok/],
+  ['iifname != "eth*" drop; ct state invalid drop; limit rate over 9/second drop; meta mark 7 drop', /^ok/],
 ])('follows the rules: %s', async (rules, finding) => {
   await setRules(rules);
   expect(await unsealedFinding()).toMatch(finding);
@@ -53,7 +62,7 @@ it.each([
 it('is content with the rules of the manual, and so is a node', async () => {
   await setRules(`policy drop; iif lo accept\n${documented}`);
   await lab.expectOpen();
-  expect(await unsealedFinding()).toMatch(/^no rule/);
+  expect(await unsealedFinding()).toMatch(/^ok/);
 });
 
 it('finds a final reject of iptables', async () => {

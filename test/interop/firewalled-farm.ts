@@ -30,7 +30,7 @@ export class FirewalledFarm extends SealedFarm {
 
   /** Follows the hints of doctor with `sh`: first those for the NIC, then that for the tunnels. */
   async expectHintsToOpen(firewall: string, sh: (script: string) => Promise<unknown>): Promise<void> {
-    const closed = await this.commandsFor(new RegExp(`^${firewall} blocks 67/udp .*80/tcp 51900/udp on eth1, and`));
+    const closed = await this.commandsFor(new RegExp(`^${firewall} blocks 67/udp .*80/tcp 51900/udp.* on eth1, and`));
     await this.expectUnreachable(serverAddress);
     await sh(closed.filter((each) => !each.includes('farm-')).join('; '));
     const rest = await this.commandsFor(new RegExp(`^${firewall} blocks the traffic through the tunnels$`));
@@ -45,7 +45,7 @@ export class FirewalledFarm extends SealedFarm {
 
   private async commandsFor(problem: RegExp): Promise<readonly string[]> {
     const findings = await this.findings();
-    expect(findings).toMatchObject([{ state: 'warn', says: expect.stringMatching(problem) }]);
+    expect(findings).toMatchObject([{ state: 'bad', says: expect.stringMatching(problem) }]);
     return findings[0]?.remedy?.replace('run at every boot: ', '').split('; ') ?? [];
   }
 

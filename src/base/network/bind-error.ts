@@ -7,14 +7,37 @@ export interface WantedPort {
   readonly address: Ipv4;
   readonly port: number;
   readonly interface?: string | undefined;
+  /** What to do if another program has the port, for one that can be chosen. */
+  readonly advice?: string | undefined;
 }
 
-/** The kernel's NFS server has no process for ss(8) to show, and need not be stopped. */
-export function otherNfsServerHint(port: number): string {
-  return port === 2049
-    ? "; if it is this machine's own NFS server, limit that to another address: host= under [nfsd] in /etc/nfs.conf, " +
-        'or Bind_Addr for nfs-ganesha (farm docs nodes/storage#farm-on-a-machine-with-its-own-nfs-server)'
-    : '';
+const sharingPage = 'farm docs server/network#ports-that-other-programs-have';
+
+const dhcpAdvice =
+  'if it serves this network, keep it, write `dhcp: off` in farm.yaml, and let it name the boot file; ' +
+  `if it serves another, bind it to that interface (${sharingPage})`;
+
+/** PCs ask only these ports. Other people may depend on the programs that have them, so none is simply stopped. */
+const fixedPortAdvice: ReadonlyMap<number, string> = new Map([
+  [67, dhcpAdvice],
+  [4011, dhcpAdvice],
+  [
+    69,
+    'if anybody uses that TFTP server, limit it to the address that they use, and give farm another: ' +
+      `TFTP_ADDRESS in /etc/default/tftpd-hpa, or bind-interfaces and listen-address for dnsmasq (${sharingPage})`,
+  ],
+  [
+    2049,
+    "the kernel's NFS server shows no process there; if anybody uses it, limit it to the address that they use, " +
+      'and give farm another: host= under [nfsd] in /etc/nfs.conf, or Bind_Addr for nfs-ganesha ' +
+      '(farm docs nodes/storage#farm-on-a-machine-with-its-own-nfs-server)',
+  ],
+]);
+
+export function takenPortHint(wanted: Pick<WantedPort, 'transport' | 'port' | 'advice'>): string {
+  const { transport, port, advice = fixedPortAdvice.get(port) } = wanted;
+  const find = `find it with: ss ${transport === 'TCP' ? '-ltnp' : '-lunp'} 'sport = :${port}'`;
+  return advice === undefined ? find : `${find}; ${advice}`;
 }
 
 /** `reason` is a system error code, or else a description. */
@@ -23,12 +46,7 @@ export function bindError(wanted: WantedPort, reason: string, cause?: unknown): 
   const where = `${transport} port ${port} ${nic === undefined ? `of ${address}` : `on ${nic}`}`;
   switch (reason) {
     case 'EADDRINUSE':
-      return new FarmError(
-        'port.taken',
-        `${where} is used by another program`,
-        `find it with: ss ${transport === 'TCP' ? '-ltnp' : '-lunp'} 'sport = :${port}'${otherNfsServerHint(port)}`,
-        cause,
-      );
+      return new FarmError('port.taken', `${where} is used by another program`, takenPortHint(wanted), cause);
     case 'EACCES':
     case 'EPERM':
       return new FarmError(

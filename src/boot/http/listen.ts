@@ -11,10 +11,13 @@ import { listenTcp } from '../../base/network/listen-tcp.ts';
 /** Port 0 picks a free port. A unix socket gets mode 0600 and replaces a stale one. */
 export type HttpEndpoint = { readonly address: Ipv4; readonly port: number } | { readonly socketPath: string };
 
-/** Makes the server listen. Throws `FarmError`: `port.taken`, `port.privilege`, `address.absent`, `port.failed`. */
-export async function listen(server: Server, endpoint: HttpEndpoint): Promise<void> {
+/**
+ * Makes the server listen. Throws `FarmError`: `port.taken` with the `advice`, `port.privilege`, `address.absent`,
+ * `port.failed`.
+ */
+export async function listen(server: Server, endpoint: HttpEndpoint, advice?: (port: number) => string): Promise<void> {
   if ('socketPath' in endpoint) await listenUnix(server, endpoint.socketPath);
-  else await listenTcp(server, endpoint.address, endpoint.port);
+  else await listenTcp(server, endpoint.address, endpoint.port, advice?.(endpoint.port));
 }
 
 async function listenUnix(server: Server, path: string): Promise<void> {

@@ -13,6 +13,7 @@ import { withAccounts } from '../../farm/config/users/server-account-files.ts';
 import { type DiskActivity, diskActivityPath, noDiskActivity, readDiskActivity } from '../../farm/disks/activity.ts';
 import { diskHolding, missingDisks, servedParts } from '../../farm/disks/missing.ts';
 import { callServer, parseControlResponse } from '../../farm/edit/control-client.ts';
+import { bootingProfiles } from '../../farm/explain/booting-nodes.ts';
 import { diagnose } from '../../farm/explain/doctor.ts';
 import { conflictFindings } from '../../farm/explain/doctor-conflicts.ts';
 import { containerFindings } from '../../farm/explain/doctor-containers.ts';
@@ -82,10 +83,11 @@ export function doctorCommand(features: readonly Feature[]): Command {
         return;
       }
       const trial = trialOverlay(farm, directory, builtinOverlays);
-      const { damaged, misplaced } = imageFaults({ directory, names: imagesOf(farm.nodes), overlay: trial.files });
+      const names = [...new Set(bootingProfiles(farm).map(({ image }) => image))];
+      const { damaged, misplaced } = imageFaults({ directory, names, overlay: trial.files });
       const status = await fetchStatus(directory);
       const { serving, nodes, faults = [...trial.faults, ...misplaced] } = status;
-      const facts = await gatherFacts(farm, serving, process.getuid?.() === 0, faults);
+      const facts = await gatherFacts(farm, status, process.getuid?.() === 0, faults);
       const ofNodes = serving ? nodeFindings(nodes, Date.now()) : [];
       const homes = storageFindings(farm, facts.serverAccounts?.kind !== 'failed');
       const findings: Finding[] = [

@@ -225,6 +225,8 @@ export interface Farm {
 export interface ConfigWarning {
   readonly message: string;
   readonly hint: string;
+  /** Set if a node cannot boot because of it. */
+  readonly stopsBoot?: true;
 }
 
 /** A host name without a domain: a label of RFC 1123 2.1. */

@@ -72,7 +72,7 @@ function commandLineWarnings({ nodes, httpPort }: Pick<Farm, 'nodes' | 'httpPort
       kernelCommandLine(planOf(node, httpPort));
     } catch (error) {
       if (!(error instanceof FarmError)) throw error;
-      return [{ message: `node ${node.name} cannot boot: ${error.message}`, hint: error.hint ?? '' }];
+      return [{ message: `node ${node.name} cannot boot: ${error.message}`, hint: error.hint ?? '', stopsBoot: true }];
     }
   }
   return [];

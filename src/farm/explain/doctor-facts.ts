@@ -1,18 +1,22 @@
 // Collects this machine's NIC, port, firewall, clock and disk state for `farm doctor`.
 
-import { accessSync, constants, readdirSync, readFileSync, statfsSync, statSync } from 'node:fs';
+import { accessSync, constants, existsSync, readdirSync, readFileSync, statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError, hasCode, systemCode, unlessError } from '../../base/errors.ts';
 import { listDirectory } from '../../base/files/list-directory.ts';
 import { defaultRouteInterfaces } from '../../base/network/default-route.ts';
 import { interfaceAddresses } from '../../base/network/interface-addresses.ts';
+import { lookUpRoute, type Route } from '../../base/network/route-lookup.ts';
 import { run } from '../../base/processes.ts';
+import { readManifest, squashfsFile } from '../../image/manifest.ts';
 import { imagesDirectory, stateDirectory } from '../config/directory.ts';
 import type { Farm } from '../config/farm.ts';
 import { readServerAccounts } from '../config/users/server-account-files.ts';
 import { withServerAccounts } from '../config/users/server-accounts.ts';
 import { lostKeyHint } from '../edit/key-file.ts';
 import { Images } from '../images/images.ts';
+import type { FarmStatus } from '../machines/status.ts';
+import { sampleAddress } from './booting-nodes.ts';
 import type { ServerAccountsFact, ServerFacts } from './doctor.ts';
 import type { DhcpProbe } from './doctor-dhcp.ts';
 import type { ServerNic } from './doctor-nic.ts';
@@ -20,12 +24,13 @@ import { tryPorts } from './doctor-ports.ts';
 import { parseFilterTables } from './firewall/tables.ts';
 import { probeDhcp } from './other-dhcp.ts';
 import { fullSharedPaths } from './shared-space.ts';
+import { startErrors } from './start-errors.ts';
 
 const programTimeoutMs = 5000;
 
 export async function gatherFacts(
   farm: Farm,
-  serving: boolean,
+  { serving, nodes }: Pick<FarmStatus, 'serving' | 'nodes'>,
   isRoot: boolean,
   overlayFaults: ServerFacts['overlayFaults'],
 ): Promise<ServerFacts> {
@@ -38,10 +43,13 @@ export async function gatherFacts(
   const { bavail, bsize } = statfsSync(imagesDirectory(directory));
   const images = new Images(directory, []);
   const wanted = new Set([...farm.profiles, ...farm.nodes.map(({ profile }) => profile)].map(({ image }) => image));
+  const nics = readNics();
   return {
     isRoot,
     serving,
-    nics: readNics(),
+    nics,
+    routes: await routesToNodes(farm, nics, nodes),
+    startErrors: isRoot && !serving ? startErrors(farm) : [],
     ports: serving ? [] : await tryPorts(farm),
     otherServers,
     firewall,
@@ -53,10 +61,33 @@ export async function gatherFacts(
     builtImages: new Set(
       [...wanted, ...listDirectory(imagesDirectory(directory))].filter((image) => images.current(image) !== undefined),
     ),
+    unpackedImages: [...wanted].filter((image) => isUnpacked(directory, images.current(image))),
     serverAccounts: accountsFact(farm),
     overlayFaults,
     maxNeighbours: neighbourTableLimit(),
   };
+}
+
+function isUnpacked(directory: string, version: string | undefined): boolean {
+  const manifest = version === undefined ? undefined : readManifest(join(imagesDirectory(directory), version));
+  return manifest !== undefined && manifest.contents[squashfsFile] === undefined;
+}
+
+/** Leaves out a network whose NIC is not ready, and one in which a node is up: its route works, however it looks. */
+async function routesToNodes(
+  farm: Farm,
+  nics: ServerFacts['nics'],
+  statuses: FarmStatus['nodes'],
+): Promise<ReadonlyMap<string, Route | undefined>> {
+  const up = new Set(statuses.filter(({ stage }) => stage === 'up').map(({ name }) => name));
+  const routes = new Map<string, Route | undefined>();
+  for (const network of farm.networks) {
+    const nic = nics.get(network.link.interface);
+    const isReady = nic?.up === true && nic.addresses.some(({ address }) => address === network.server);
+    const isProven = farm.nodes.some((node) => node.network.name === network.name && up.has(node.name));
+    if (isReady && !isProven) routes.set(network.name, await lookUpRoute(network.server, sampleAddress(farm, network)));
+  }
+  return routes;
 }
 
 function isMountedReadOnly(path: string): boolean {
@@ -119,12 +150,19 @@ function readNics(): ReadonlyMap<string, ServerNic> {
         {
           up: (flags & 1) === 1, // IFF_UP, netdevice(7)
           carrier: carrier(name),
+          isVirtual: isVirtual(name),
           addresses: addressesOf(name),
           hasDefaultRoute: routed.has(name),
         },
       ];
     }),
   );
+}
+
+/** Returns true for a tap, and for a bridge that has no other ports than taps. */
+function isVirtual(name: string): boolean {
+  const ports = `/sys/class/net/${name}/brif`;
+  return existsSync(ports) ? readdirSync(ports).every(isVirtual) : existsSync(`/sys/class/net/${name}/tun_flags`);
 }
 
 function carrier(name: string): boolean | undefined {

@@ -7,13 +7,17 @@ export interface ServerNic {
   readonly up: boolean;
   /** Link state; undefined if unknown. */
   readonly carrier: boolean | undefined;
+  /** True for a bridge of virtual machines only, which has no link while they are off. */
+  readonly isVirtual?: boolean;
   readonly addresses: readonly Cidr[];
   readonly hasDefaultRoute?: boolean;
 }
 
+/** `noLinkState` is the state of the finding that the NIC has no link. */
 export function nicFindings(
   { name, link, server, subnet }: Network,
   nics: ReadonlyMap<string, ServerNic>,
+  noLinkState: Finding['state'],
 ): readonly Finding[] {
   if (link.kind !== 'direct') return [];
   const check = `network ${name}`;
@@ -41,6 +45,15 @@ export function nicFindings(
       },
     ];
   }
+  if (found.carrier === false)
+    return [
+      {
+        check,
+        state: found.isVirtual === true ? 'warn' : noLinkState,
+        message: `nothing is plugged into ${link.interface}, or the device at the other end is off`,
+        hint: 'check the switch, and whether the cable is in another network card',
+      },
+    ];
   const other = found.addresses.find(({ address, prefix }) => address === server && prefix !== subnet.prefix);
   if (other !== undefined) {
     return [
@@ -52,14 +65,5 @@ export function nicFindings(
       },
     ];
   }
-  if (found.carrier === false)
-    return [
-      {
-        check,
-        state: 'warn',
-        message: `nothing is plugged into ${link.interface}, or the device at the other end is off`,
-        hint: 'check the switch, and whether the cable is in another network card',
-      },
-    ];
   return [{ check, state: 'ok', message: `${wanted} on ${link.interface}` }];
 }

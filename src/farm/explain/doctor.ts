@@ -1,15 +1,18 @@
 // The `farm doctor` checks: turns server facts into findings with hints. Pure.
 
-import { makeImageCommand } from '../../base/installed/packages.ts';
-import { otherNfsServerHint } from '../../base/network/bind-error.ts';
-import type { DamagedImage } from '../../image/manifest.ts';
+import { takenPortHint } from '../../base/network/bind-error.ts';
+import type { Route } from '../../base/network/route-lookup.ts';
+import { httpPortAdvice, httpsPortAdvice } from '../../boot/http/port-advice.ts';
 import type { Farm } from '../config/farm.ts';
 import { configWarnings } from '../config/warnings.ts';
 import type { OverlayProblem } from '../published/farm-overlay.ts';
+import { severityIn } from './booting-nodes.ts';
 import { type DhcpProbe, dhcpFindings } from './doctor-dhcp.ts';
+import { type ImageFacts, imageFindings } from './doctor-images.ts';
 import { nicFindings, type ServerNic } from './doctor-nic.ts';
 import { optionFindings } from './doctor-options.ts';
 import { overlapFindings } from './doctor-overlap.ts';
+import { routeFindings } from './doctor-routes.ts';
 import type { Finding } from './finding.ts';
 import { firewallFindings } from './firewall/findings.ts';
 import type { FilterTable } from './firewall/tables.ts';
@@ -21,6 +24,8 @@ export interface WantedPort {
   readonly service: string;
   /** If set, servers on other NICs may use the same port. */
   readonly boundToNic: boolean;
+  /** How to choose another port. */
+  readonly advice?: string;
 }
 
 /** A port, and the result of an attempt to open it. */
@@ -32,12 +37,16 @@ export type ServerAccountsFact =
   | { readonly kind: 'found'; readonly users: readonly string[]; readonly warnings: readonly string[] }
   | { readonly kind: 'failed'; readonly why: string; readonly hint: string | undefined };
 
-export interface ServerFacts {
+export interface ServerFacts extends ImageFacts {
   readonly isRoot: boolean;
   readonly serving: boolean;
   /** True if systemd starts this farm's server at every boot. */
   readonly isServiceEnabled?: boolean;
   readonly nics: ReadonlyMap<string, ServerNic>;
+  /** The routes to the nodes, by network name. */
+  readonly routes?: ReadonlyMap<string, Route | undefined>;
+  /** Why farm serve would not start: the files that it cannot use. */
+  readonly startErrors?: readonly Pick<Finding, 'message' | 'hint'>[];
   /** The ports probed; empty while the server is running. */
   readonly ports: readonly TriedPort[];
   /** DHCP servers, keyed by network name. */
@@ -51,9 +60,6 @@ export interface ServerFacts {
   readonly fullSharedPaths: readonly FullSharedPath[];
   /** Permission bits of the farm's key. */
   readonly keyMode: number;
-  /** Names of images that were built. */
-  readonly builtImages: ReadonlySet<string>;
-  readonly damagedImages?: readonly DamagedImage[];
   /**
    * The accounts that `users_from_server` finds, or the reason why it fails; undefined if farm.yaml has no such key.
    */
@@ -69,20 +75,25 @@ const recommendedFreeBytes = 4 * 1024 ** 3;
 const minFreeBytes = 512 * 1024 ** 2;
 
 export function diagnose(farm: Farm, facts: ServerFacts): readonly Finding[] {
+  const uplinks = [...facts.nics].flatMap(([name, { hasDefaultRoute }]) => (hasDefaultRoute === true ? name : []));
   return [
     ...checkPrivileges(facts),
     ...farm.networks.flatMap((network) => [
-      ...nicFindings(network, facts.nics),
+      ...nicFindings(network, facts.nics, severityIn(farm, network)),
       ...overlapFindings(network, facts.nics),
+      ...routeFindings(farm, network, facts.routes?.get(network.name)),
       ...dhcpFindings(network, facts.otherServers.get(network.name)),
     ]),
     ...checkService(facts),
+    ...(facts.startErrors ?? []).map((error): Finding => ({ check: 'server', state: 'bad', ...error })),
     ...ports(facts),
-    ...(facts.firewall === undefined ? [] : firewallFindings(farm, facts.firewall)),
-    ...images(farm, facts),
+    ...(facts.firewall === undefined ? [] : firewallFindings(farm, facts.firewall, uplinks)),
+    ...imageFindings(farm, facts),
     ...overlayFindings(facts.overlayFaults),
     ...nodes(farm),
-    ...configWarnings(farm).map((warning): Finding => ({ check: 'farm.yaml', state: 'warn', ...warning })),
+    ...configWarnings(farm).map(
+      ({ stopsBoot, ...warning }): Finding => ({ check: 'farm.yaml', state: stopsBoot ? 'bad' : 'warn', ...warning }),
+    ),
     ...optionFindings(farm),
     ...checkArpTable(farm, facts),
     ...serverUsers(farm, facts),
@@ -110,7 +121,7 @@ function checkService({ serving, isServiceEnabled = false }: ServerFacts): reado
   return [
     {
       check: 'server',
-      state: 'warn',
+      state: 'bad',
       message: 'farm.service is enabled, but the server is not running, so no PC can boot',
       hint: 'journalctl -u farm shows why it has stopped; to start it, run: systemctl start farm',
     },
@@ -125,8 +136,18 @@ export function wantedPorts({ httpPort, tls, networks }: Farm): readonly WantedP
   return [
     ...(networks.some((network) => network.dhcp !== 'off') ? dhcp : []),
     { protocol: 'udp', port: 69, service: 'TFTP', boundToNic: false },
-    { protocol: 'tcp', port: httpPort, service: 'HTTP', boundToNic: false },
-    ...(tls === undefined ? [] : [{ protocol: 'tcp', port: tls.port, service: 'HTTPS', boundToNic: false } as const]),
+    { protocol: 'tcp', port: httpPort, service: 'HTTP', boundToNic: false, advice: httpPortAdvice(httpPort) },
+    ...(tls === undefined
+      ? []
+      : [
+          {
+            protocol: 'tcp',
+            port: tls.port,
+            service: 'HTTPS',
+            boundToNic: false,
+            advice: httpsPortAdvice(tls.port),
+          } as const,
+        ]),
     { protocol: 'tcp', port: 2049, service: 'NFS', boundToNic: false },
     { protocol: 'udp', port: 2049, service: 'NFS', boundToNic: false },
   ];
@@ -137,32 +158,12 @@ function ports({ ports: tried, serving }: ServerFacts): readonly Finding[] {
   if (tried.every(({ found }) => found === 'free'))
     return [{ check: 'ports', state: 'ok', message: 'free; the server is not running' }];
   const taken = tried.filter(({ found }) => found === 'taken');
-  return taken.map(({ protocol, port, service }) => ({
+  return taken.map(({ protocol, port, service, advice }) => ({
     check: 'ports',
     state: 'bad',
     message: `another program uses ${protocol.toUpperCase()} port ${port}, which ${service} needs`,
-    hint: `stop that program; to find it, run: ss -lp${protocol === 'tcp' ? 't' : 'u'}n sport = :${port}${otherNfsServerHint(port)}`,
+    hint: takenPortHint({ transport: protocol === 'tcp' ? 'TCP' : 'UDP', port, advice }),
   }));
-}
-
-function images({ profiles, nodes: all }: Farm, { builtImages, damagedImages = [] }: ServerFacts): readonly Finding[] {
-  const wanted = new Set([...profiles, ...all.map(({ profile }) => profile)].map(({ image }) => image));
-  const unused = [...builtImages].filter((image) => !wanted.has(image));
-  const otherwise =
-    unused.length === 0 ? '' : `; or set the profile's \`image\` in farm.yaml to ${unused.join(' or ')}`;
-  return [...wanted].map((image) => {
-    const damage = damagedImages.find((each) => each.image === image);
-    if (damage !== undefined)
-      return { check: `image ${image}`, state: 'bad', message: damage.error, hint: damage.hint };
-    return builtImages.has(image)
-      ? { check: `image ${image}`, state: 'ok', message: 'built' }
-      : {
-          check: `image ${image}`,
-          state: 'bad',
-          message: 'the image is not built, so its nodes have nothing to boot',
-          hint: makeImageCommand(image) + otherwise,
-        };
-  });
 }
 
 export function overlayFindings(errors: readonly OverlayProblem[]): readonly Finding[] {

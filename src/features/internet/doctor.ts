@@ -59,8 +59,8 @@ export async function doctor({ farm, facts: { serving, isRoot } }: DoctorContext
   for (const network of networks) {
     const check = `internet, ${network.name}`;
     const problems = [
-      ...(uplinks.length === 0 ? [noUplink(network)] : []),
-      ...forwardBlockers(firewall, network),
+      // Without an uplink there is nothing to forward, and the NIC may be on a network that must not be trusted.
+      ...(uplinks.length === 0 ? [noUplink(network)] : forwardBlockers(firewall, network)),
       ...(serving ? await natProblems(farm, [network.link.interface, ...uplinks]) : []),
       ...(serving && network.internet?.hasResolver === true ? await resolverProblems(network.server) : []),
     ];
@@ -74,7 +74,9 @@ export async function doctor({ farm, facts: { serving, isRoot } }: DoctorContext
 function noUplink({ link }: Network): Problem {
   return {
     message: `this server has no default route through an interface other than ${link.interface}`,
-    hint: "connect the server's other network card to the internet",
+    hint:
+      "connect the server's other network card to the internet; if the nodes' network has a router, " +
+      'remove `internet` from farm.yaml instead',
   };
 }
 

@@ -1,6 +1,7 @@
 // Finds rules of other firewalls that keep nodes from the internet. It reads `nft list ruleset` and `iptables-save`, and
 // follows no jumps: any rule of the same table that accepts the nodes counts. Pure.
 import { cidrText, type Network } from '../../farm/config/farm.ts';
+import { firewalldTrust } from '../../farm/explain/firewall/editors.ts';
 
 export interface ForeignFirewall {
   /** The output of `nft list ruleset`, which includes the rules of iptables-nft. */
@@ -57,8 +58,7 @@ function names(rule: string, { link, subnet }: Nodes): boolean {
 
 function hintFor(place: string, rules: string, nic: string): string {
   if (rules.includes('ufw-user-forward')) return `ufw route allow in on ${nic}`;
-  if (place.startsWith('inet firewalld '))
-    return `firewall-cmd --permanent --zone=trusted --change-interface=${nic}; firewall-cmd --reload`;
+  if (place.startsWith('inet firewalld ')) return firewalldTrust(nic).join('; ');
   if (place === 'ip filter FORWARD') {
     const chain = rules.includes('DOCKER-USER') ? 'DOCKER-USER' : 'FORWARD';
     const replies = `iptables -I ${chain} -o ${nic} -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT`;

@@ -77,7 +77,7 @@ describe('farm doctor', () => {
   });
 
   it.each<[string, Partial<ServerFacts>, RegExp]>([
-    ['a stopped service', { isServiceEnabled: true }, /^warn server: .*not running.* -> .*systemctl start farm$/],
+    ['a stopped service', { isServiceEnabled: true }, /^bad server: .*not running.* -> .*systemctl start farm$/],
     [
       'an uplink in the same network',
       { nics: besideEth1('10.11.0.100', 24) },
@@ -111,6 +111,11 @@ describe('farm doctor', () => {
     [
       'a cable that is out',
       { nics: new Map([['eth1', { ...eth1, carrier: false }]]) },
+      /^bad .* nothing is plugged into eth1/,
+    ],
+    [
+      'a bridge whose virtual machines are off',
+      { nics: new Map([['eth1', { ...eth1, carrier: false, isVirtual: true }]]) },
       /^warn .* nothing is plugged into eth1/,
     ],
     [
@@ -126,12 +131,14 @@ describe('farm doctor', () => {
     [
       'a port that is taken',
       { ports: ports('DHCP') },
-      /^bad ports: another program uses UDP port 67, which DHCP needs -> stop that program; to find it, run: ss -lpun sport = :67/,
+      /^bad ports: another program uses UDP port 67, which DHCP needs -> find it with: ss -lunp 'sport = :67'; .*keep it, write `dhcp: off`/,
     ],
+    ['a web server', { ports: ports('HTTP') }, /^bad ports: .* -> .*leave it running, and write `http_port: 8080`/],
+    ['a TFTP server', { ports: ports('TFTP') }, /^bad ports: .* -> .*TFTP_ADDRESS/],
     [
       'a firewall',
       { firewall: parseFilterTables({ legacy: '*filter\n:INPUT DROP [0:0]\nCOMMIT\n' }) },
-      /^warn firewall: iptables' chain INPUT blocks 67\/udp .*2049\/tcp.* -> run at every boot: iptables-legacy -I INPUT/,
+      /^bad firewall: iptables' chain INPUT blocks 67\/udp .*2049\/tcp.* -> run at every boot: iptables-legacy -I INPUT/,
     ],
     [
       'an image that is not built',
@@ -176,7 +183,7 @@ describe('farm doctor', () => {
       parseFarm(text('', `profiles: { default: { kernel_args: [${'x'.repeat(length)}] } }`), '/lab');
     expect(troubles(diagnose(long(1800), well))).toEqual([]);
     expect(troubles(diagnose(long(2000), well))).toEqual([
-      expect.stringMatching(/^warn farm.yaml: node n1 cannot boot: .* -> shorten the profile's kernel_args/),
+      expect.stringMatching(/^bad farm.yaml: node n1 cannot boot: .* -> shorten the profile's kernel_args/),
     ]);
   });
 
@@ -230,6 +237,25 @@ describe('farm doctor', () => {
       ['options.router-solicitation-address', 'some versions want one byte where an address belongs'],
       ['networks.main.options.mtu', 'it has 4 bytes, not 2'],
       ['profiles.base.options.19', 'its value is neither 0 nor 1'],
+    ]);
+  });
+
+  it('only warns of faults in a profile or network that no node uses', () => {
+    const spare = parseFarm(
+      text(' }\n  spare: { interface: eth2, address: 10.12.0.1/24', 'profiles: { default: {}, next: { image: next } }'),
+      '/lab',
+    );
+    const eth2 = { up: true, carrier: false, addresses: [{ address: ipv4('10.12.0.1'), prefix: 24 }] };
+    const firewall = parseFilterTables({ legacy: '*filter\n:INPUT ACCEPT [0:0]\n-A INPUT -i eth2 -j DROP\nCOMMIT\n' });
+    const found = troubles(diagnose(spare, { ...well, firewall, nics: new Map([...well.nics, ['eth2', eth2]]) }));
+    expect(found.map((line) => line.split(':')[0])).toEqual(['warn network spare', 'warn firewall', 'warn image next']);
+  });
+
+  it('finds an image without a squashfs, if nodes run from RAM', () => {
+    const facts = { ...well, unpackedImages: ['debian-13'] };
+    expect(troubles(diagnose(farm, facts))).toEqual([]);
+    expect(troubles(diagnose(parseFarm(text('', 'profiles: { default: { root: ram } }'), '/lab'), facts))).toEqual([
+      expect.stringMatching(/^bad image debian-13: the image has no squashfs/),
     ]);
   });
 

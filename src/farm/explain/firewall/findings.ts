@@ -1,48 +1,31 @@
 // Tells `farm doctor` what this server's firewall keeps from the farm's services, and how to let it in. Pure.
 
-import { type Ipv4, ipv4Any } from '../../../base/addresses.ts';
-import type { Farm, Network } from '../../config/farm.ts';
-import type { Port } from '../../config/feature-settings.ts';
-import { featureSettings } from '../../config/features.ts';
+import type { Farm } from '../../config/farm.ts';
 import { trustOf } from '../../config/trust.ts';
 import type { Finding } from '../finding.ts';
+import { type Editor, editorOf } from './editors.ts';
+import { type NeededPacket, neededPackets, packetOf } from './needed-packets.ts';
 import type { FilterTable } from './tables.ts';
-import { blockingChain, type Packet } from './verdict.ts';
+import { type Block, findBlock } from './verdict.ts';
 
 const check = 'firewall';
-const tcp = (port: number): Port => ({ protocol: 'tcp', port });
-const udp = (port: number): Port => ({ protocol: 'udp', port });
-const both = (port: number): readonly Port[] => [tcp(port), udp(port)];
 
-export function firewallFindings(farm: Farm, tables: readonly FilterTable[]): readonly Finding[] {
+type Blocked = NeededPacket & Block;
+
+/** `uplinks` are the interfaces with a default route. */
+export function firewallFindings(
+  farm: Farm,
+  tables: readonly FilterTable[],
+  uplinks: readonly string[],
+): readonly Finding[] {
   const packets = farm.networks.flatMap((network) => neededPackets(farm, network));
-  const tunnel = trustOf(farm).tunnel(farm);
   const findings = tables.flatMap((table) =>
-    table.inputs.flatMap(({ chain }): readonly Finding[] => {
-      const blocked = packets.filter((packet) => blockingChain(table, packet) === chain);
-      if (blocked.length === 0) return [];
-      const open = blocked.filter(({ nic }) => nic !== tunnel?.nic);
-      const hasTunnel = tunnel !== undefined && open.length < blocked.length;
-      const nics = unique(open.map(({ nic }) => nic));
-      const on = (nic: string) => open.filter((packet) => packet.nic === nic);
-      const what = nics.map(
-        (nic) => `${unique(on(nic).map(({ port, protocol }) => `${port}/${protocol}`)).join(' ')} on ${nic}`,
-      );
-      const editor = editorOf(table, chain);
-      const rules = nics.flatMap((nic) =>
-        unique(on(nic).map(({ protocol }) => protocol)).map((protocol) => {
-          const ports = on(nic).flatMap((packet) => (packet.protocol === protocol ? packet.port : []));
-          return editor.allow(nic, protocol, unique(ports).join(','));
-        }),
-      );
-      return [
-        {
-          check,
-          state: 'warn',
-          message: `${editor.name} blocks ${[...what, ...(hasTunnel ? ['the traffic through the tunnels'] : [])].join(', and ')}`,
-          hint: editor.hint(unique([...rules, ...(hasTunnel ? [editor.allowAll(tunnel.nicPrefix)] : [])]).join('; ')),
-        },
-      ];
+    table.inputs.flatMap((input): readonly Finding[] => {
+      const blocked = packets.flatMap((packet) => {
+        const block = findBlock(table, input, packet);
+        return block === undefined ? [] : { ...packet, ...block };
+      });
+      return blocked.length === 0 ? [] : [findingOf(farm, editorOf(table, input.chain), blocked, uplinks)];
     }),
   );
   return findings.length > 0 ? findings : [{ check, state: 'ok', message: 'no rule was found that blocks the nodes' }];
@@ -50,86 +33,59 @@ export function firewallFindings(farm: Farm, tables: readonly FilterTable[]): re
 
 /** Returns the input chains that keep nodes from a TCP port which no rule names. */
 export function closedChains(farm: Farm, tables: readonly FilterTable[] = []): readonly string[] {
-  const packets = farm.networks.map((network) => packetOf(farm, network, tcp(0)));
-  return tables.flatMap((table) => packets.flatMap((packet) => blockingChain(table, packet) ?? []));
+  const packets = farm.networks.map((network) => packetOf(farm, network, { protocol: 'tcp', port: 0 }));
+  return tables.flatMap((table) =>
+    table.inputs.flatMap((input) => (packets.some((packet) => findBlock(table, input, packet)) ? input.chain : [])),
+  );
 }
 
-function neededPackets(farm: Farm, network: Network): readonly Packet[] {
-  const { httpPort, tls } = farm;
-  const ofFeatures = featureSettings().flatMap((feature) => feature.ports?.(farm, network) ?? []);
-  const forAll = [
-    ...(network.dhcp === 'off' ? [] : [udp(67), udp(4011)]),
-    ...[udp(69), udp(123), tcp(httpPort)],
-    ...(tls === undefined ? [] : [tcp(tls.port)]),
-    ...ofFeatures.filter(({ isForNodes }) => isForNodes !== true),
-  ];
-  const forNodes = [
-    ...[111, 2049, 4045, 4046].flatMap(both),
-    ...ofFeatures.filter(({ isForNodes }) => isForNodes === true),
-  ];
-  const packets = (ports: readonly Port[]) => ports.map((port) => packetOf(farm, network, port));
-  const trust = trustOf(farm);
-  const tunnel = trust.tunnel(farm);
-  if (tunnel === undefined) return packets([...forAll, ...forNodes]);
-  const inside = { nic: tunnel.nic, destination: trust.serverAddress(network) };
-  return [
-    ...packets([...forAll, udp(tunnel.port)]),
-    ...packets([tcp(httpPort), ...forNodes]).map((packet) => ({ ...packet, ...inside })),
-  ];
-}
-
-function packetOf({ nodes }: Farm, { name, link, server, subnet }: Network, port: Port): Packet {
-  const nic = link.interface;
-  // A rule for the nodes' subnet does not admit a PC that has no address yet.
-  if (port.port === 67 && link.kind === 'direct')
-    return { ...port, nic, source: ipv4Any, sourcePort: 68, destination: '255.255.255.255' as Ipv4 };
-  const source = nodes.find(({ network }) => network.name === name)?.address ?? subnet.address;
-  return { ...port, nic, source, sourcePort: 1023, destination: server };
-}
-
-/** The commands of the program that manages a chain. Only nft spells the wildcard `*`. */
-interface Editor {
-  readonly name: string;
-  readonly allow: (nic: string, protocol: string, ports: string) => string;
-  /** Allows everything on the interfaces whose names begin with `prefix`. */
-  readonly allowAll: (prefix: string) => string;
-  readonly hint: (commands: string) => string;
-}
-
-function editorOf({ program, name, chains }: FilterTable, chain: string): Editor {
-  if (name === 'inet firewalld' || chains.has('INPUT_direct')) {
-    const trust = (nic: string): string => `firewall-cmd --permanent --zone=trusted --change-interface=${nic}`;
-    return {
-      name: 'firewalld',
-      allow: trust,
-      allowAll: (prefix) => trust(`${prefix}+`),
-      hint: (all) => `${all}; firewall-cmd --reload`,
-    };
-  }
-  if (chains.has('ufw-user-input'))
-    return {
-      name: 'ufw',
-      allow: (nic, protocol, ports) => `ufw prepend allow in on ${nic} proto ${protocol} to any port ${ports}`,
-      allowAll: (prefix) => `ufw prepend allow in on ${prefix}+`,
-      hint: (all) => all,
-    };
-  const hint = (all: string): string => `run at every boot: ${all}`;
-  if (program === 'nft') {
-    const insert = (match: string): string => `nft 'insert rule ${name} ${chain} ${match} accept'`;
-    return {
-      name: `nftables' chain ${name} ${chain}`,
-      allow: (nic, protocol, ports) => insert(`iifname "${nic}" ${protocol} dport { ${ports} }`),
-      allowAll: (prefix) => insert(`iifname "${prefix}*"`),
-      hint,
-    };
-  }
+function findingOf(farm: Farm, editor: Editor, blocked: readonly Blocked[], uplinks: readonly string[]): Finding {
+  const tunnel = trustOf(farm).tunnel(farm);
+  const parts = unique(blocked.map(({ nic }) => nic)).map((nic) => {
+    if (nic === tunnel?.nic)
+      return { what: 'the traffic through the tunnels', commands: editor.allowAll(tunnel.nicPrefix) };
+    const packets = blocked.filter((packet) => packet.nic === nic);
+    return openingOf(editor, nic, packets, isDedicated(farm, nic, uplinks));
+  });
+  const verb = blocked.some(({ isCertain }) => isCertain) ? 'blocks' : 'may block';
+  const commands = unique(parts.flatMap((part) => part.commands)).join('; ');
   return {
-    name: "iptables' chain INPUT",
-    allow: (nic, protocol, ports) =>
-      `${program} -I INPUT -i ${nic} -p ${protocol} -m multiport --dports ${ports} -j ACCEPT`,
-    allowAll: (prefix) => `${program} -I INPUT -i ${prefix}+ -j ACCEPT`,
-    hint,
+    check,
+    state: blocked.some(({ isCertain, isForBoot }) => isCertain && isForBoot) ? 'bad' : 'warn',
+    message: `${editor.name} ${verb} ${parts.map(({ what }) => what).join(', and ')}`,
+    hint: editor.isPersistent ? commands : `run at every boot: ${commands}`,
   };
+}
+
+function openingOf(editor: Editor, nic: string, packets: readonly Blocked[], isDedicated: boolean) {
+  const requests = packets.filter(({ isReply }) => !isReply);
+  const hasReplies = requests.length < packets.length;
+  const names = unique(requests.map(({ port, protocol }) => `${port}/${protocol}`)).join(' ');
+  const what = [...(names === '' ? [] : [names]), ...(hasReplies ? ["the replies to TFTP's data"] : [])].join(' and ');
+  const groups = new Map<string, Blocked[]>();
+  // firewalld may put the nodes' subnet into another zone than the NIC, which has the PCs without an address.
+  for (const packet of requests) {
+    const key = `${packet.protocol} ${editor.zoneOf?.(packet.path)}`;
+    groups.set(key, [...(groups.get(key) ?? []), packet]);
+  }
+  const commands = [...groups.values()].flatMap((group) => {
+    const [first] = group;
+    const ports = unique(group.map(({ port }) => port));
+    return first === undefined
+      ? []
+      : editor.allow({ nic, isDedicated, zone: editor.zoneOf?.(first.path), protocol: first.protocol, ports });
+  });
+  return { what: `${what} on ${nic}`, commands: [...commands, ...(hasReplies ? editor.allowReplies(nic) : [])] };
+}
+
+/** A NIC is the farm's alone if the server reaches the world by another, and no other DHCP server or router is on it. */
+function isDedicated({ networks }: Farm, nic: string, uplinks: readonly string[]): boolean {
+  if (uplinks.length === 0 || uplinks.includes(nic)) return false;
+  return networks
+    .filter(({ link }) => link.interface === nic)
+    .every(
+      ({ link, dhcp, router, server }) => link.kind === 'direct' && dhcp === 'full' && (router ?? server) === server,
+    );
 }
 
 function unique<T>(values: readonly T[]): readonly T[] {

@@ -1,6 +1,5 @@
-// Follows the first packet of a connection through a filter table, as nft(8) describes it. A rule with a condition that
-// is unknown here does not apply. Pure.
-import { type Ipv4, inNetwork, parseCidr } from '../../../base/addresses.ts';
+// Follows a packet through a filter table, as nft(8) describes it. Pure.
+import { type Ipv4, inNetwork, ipv4Number, parseCidr } from '../../../base/addresses.ts';
 import type { FilterTable } from './tables.ts';
 
 export interface Packet {
@@ -10,47 +9,76 @@ export interface Packet {
   readonly protocol: 'tcp' | 'udp';
   readonly sourcePort: number;
   readonly port: number;
+  /** True if it answers a packet of the server, and false for the first of a connection. */
+  readonly isReply: boolean;
+}
+
+export interface Block {
+  /** False if a rule with a condition that is unknown here, such as a mark or a MAC address, may accept the packet. */
+  readonly isCertain: boolean;
+  /** The chains that the packet has entered. */
+  readonly path: readonly string[];
 }
 
 /** NFT_JUMP_STACK_SIZE. */
 const maxDepth = 16;
 
+/** A selector that is part of a concatenation (`ip saddr . tcp dport`) is unknown. */
 const conditions =
-  /\b(iifname|iif|ip [sd]addr|ip protocol|meta (?:l4|nf)proto|(?:tcp|udp|th) [sd]port|ct state|fib daddr type) (!= )?(\{[^}]*\}|\S+)/g;
+  /(?<!\. )\b(iifname|iif|ip [sd]addr|ip protocol|meta (?:l4|nf)proto|(?:tcp|udp|th) [sd]port|ct state|fib daddr type) (!= )?(\{[^}]*\}|[^\s.&]\S*)/g;
+
+/** No packet for farm meets these conditions. */
+const foreignConditions = /(?<!with )\b(?:icmp(?:v6)?|igmp|ip6|sctp|dccp|esp|ah) [a-z]|\bct status dnat\b/;
 
 /** These statements let a single packet go on to the verdict. */
 const neutral =
   /\bcounter packets \d+ bytes \d+|\blog\b(?: prefix "[^"]*"| (?:level|flags|group) \S+)*|\blimit rate \d+\/\w+(?: burst \d+ packets)?/g;
 
-/** Returns the input chain that drops or rejects the packet, if any. */
-export function blockingChain(table: FilterTable, packet: Packet): string | undefined {
-  return table.inputs.find(({ chain, acceptsRest }) => !(accepts(table, chain, packet, 0) ?? acceptsRest))?.chain;
+const verdicts = /(?:^| )(accept|drop|reject|return|jump|goto)(?: (\S+)|$)/;
+
+/** Returns undefined if the input chain accepts the packet. */
+export function findBlock(table: FilterTable, input: FilterTable['inputs'][number], packet: Packet): Block | undefined {
+  const path: string[] = [];
+  const isAccepted = (isHopeful: boolean): boolean =>
+    accepts({ table, packet, isHopeful, path }, input.chain, 0) ?? input.acceptsRest;
+  return isAccepted(false) ? undefined : { path: [...path], isCertain: !isAccepted(true) };
+}
+
+interface Walk {
+  readonly table: FilterTable;
+  readonly packet: Packet;
+  /** If true, a rule with an unknown condition applies where it accepts the packet. Otherwise it never applies. */
+  readonly isHopeful: boolean;
+  /** Receives the chains that are entered. */
+  readonly path: string[];
 }
 
 /** Returns undefined if the chain leaves the decision to its caller. */
-function accepts(table: FilterTable, chain: string, packet: Packet, depth: number): boolean | undefined {
+function accepts(walk: Walk, chain: string, depth: number): boolean | undefined {
   if (depth > maxDepth) return undefined;
-  for (const rule of table.chains.get(chain) ?? []) {
-    const [verdict, target = ''] = withoutMetConditions(rule, packet).split(' ');
-    if (verdict === 'accept' || verdict === 'drop' || verdict === 'reject') return verdict === 'accept';
+  walk.path.push(chain);
+  for (const rule of walk.table.chains.get(chain) ?? []) {
+    const { verdict, target = '', isSure = false } = verdictOf(rule, walk.packet) ?? {};
+    if (verdict === undefined || !(isSure || walk.isHopeful)) continue;
     if (verdict === 'return') return undefined;
-    if (verdict !== 'jump' && verdict !== 'goto') continue;
-    const decided = accepts(table, target, packet, depth + 1);
-    if (decided !== undefined || verdict === 'goto') return decided;
+    const isJump = verdict === 'jump' || verdict === 'goto';
+    const decided = isJump ? accepts(walk, target, depth + 1) : verdict === 'accept';
+    if (decided === true || (isSure && (decided === false || verdict === 'goto'))) return decided;
   }
   return undefined;
 }
 
-/** Removes the conditions that the packet meets. If the rule applies, only its verdict is left. */
-function withoutMetConditions(rule: string, packet: Packet): string {
+/** Returns undefined if the rule has no verdict for the packet. `isSure` is false if it has an unknown condition. */
+function verdictOf(rule: string, packet: Packet) {
+  const plain = rule.replace(neutral, '');
   const otherProtocol = packet.protocol === 'tcp' ? 'udp' : 'tcp';
-  return rule
-    .replace(conditions, (all, selector: string, not: string | undefined, values: string) => {
-      const isListed = (values.match(/[^\s{},"]+/g) ?? []).some((value) => has(packet, selector, value));
-      return !selector.startsWith(otherProtocol) && isListed === (not === undefined) ? '' : all;
-    })
-    .replace(neutral, '')
-    .trim();
+  const isUnmet = [...plain.matchAll(conditions)].some(([, selector = '', not, values = '']) => {
+    const isListed = (values.match(/[^\s{},"]+/g) ?? []).some((value) => has(packet, selector, value));
+    return selector.startsWith(otherProtocol) || isListed !== (not === undefined);
+  });
+  if (isUnmet || foreignConditions.test(plain)) return undefined;
+  const found = verdicts.exec(plain.replace(conditions, '').trim());
+  return found === null ? undefined : { verdict: found[1], target: found[2], isSure: found.index === 0 };
 }
 
 function has(packet: Packet, selector: string, value: string): boolean {
@@ -59,17 +87,15 @@ function has(packet: Packet, selector: string, value: string): boolean {
     case 'iifname':
       return value.endsWith('*') ? packet.nic.startsWith(value.slice(0, -1)) : packet.nic === value;
     case 'ip saddr':
-    case 'ip daddr': {
-      const network = parseCidr(value.includes('/') ? value : `${value}/32`);
-      return network !== undefined && inNetwork(network, selector === 'ip saddr' ? packet.source : packet.destination);
-    }
+    case 'ip daddr':
+      return hasAddress(value, selector === 'ip saddr' ? packet.source : packet.destination);
     case 'ip protocol':
     case 'meta l4proto':
       return value === packet.protocol;
     case 'meta nfproto':
       return value === 'ipv4';
     case 'ct state':
-      return value === 'new';
+      return value === (packet.isReply ? 'established' : 'new');
     case 'fib daddr type':
       return value === (packet.destination === '255.255.255.255' ? 'broadcast' : 'local');
     default: {
@@ -78,4 +104,12 @@ function has(packet: Packet, selector: string, value: string): boolean {
       return Number(first) <= port && port <= Number(last);
     }
   }
+}
+
+/** `value` is an address, a network, or a range of addresses. */
+function hasAddress(value: string, address: Ipv4): boolean {
+  const [first, last] = value.split('-').map((part) => parseCidr(part.includes('/') ? part : `${part}/32`));
+  if (first === undefined) return false;
+  if (last === undefined) return inNetwork(first, address);
+  return ipv4Number(first.address) <= ipv4Number(address) && ipv4Number(address) <= ipv4Number(last.address);
 }

@@ -61,7 +61,9 @@ async function register({ mappings, log }: PortmapOptions, port: number): Promis
     if (refused.length > 0)
       throw new FarmError('portmap.refused', `rpcbind refuses to register ${refused.map(describeMapping).join(', ')}`);
   } catch (error) {
-    const hint = `list the registered programs with: rpcinfo -p; if the kernel's NFS server runs, stop it: systemctl disable --now nfs-server`;
+    const hint =
+      'list the registered programs with: rpcinfo -p; another NFS server on this machine must leave NFSv3 to farm ' +
+      '(farm docs nodes/storage#farm-on-a-machine-with-its-own-nfs-server)';
     log('warn', 'portmap.absent', { port, reason: errorMessage(error), hint });
   }
   let closing: Promise<void> | undefined;

@@ -1,0 +1,96 @@
+// Follows the hints of farm doctor and farm serve for routes, ports and files that keep PCs from booting. Needs root.
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import type { FindingJson } from '../../src/farm/explain/finding.ts';
+import { command } from '../support/farm-under-test.ts';
+import { makeImage } from '../support/made-image.ts';
+
+const directory = mkdtempSync(join(tmpdir(), 'farm-doctor-server-'));
+const space = `fds${process.pid % 10_000}`;
+const inSpace = ['netns', 'exec', space];
+const sh = (script: string): void => void execFileSync('ip', [...inSpace, 'sh', '-ec', script]);
+
+/** `dhcp: off` spares the wait for other DHCP servers. */
+function configure(networks = '', rest = ''): void {
+  const main = 'main: { interface: eth1, address: 10.11.0.1/24, router: 10.11.0.254, dhcp: off }';
+  writeFileSync(join(directory, 'farm.yaml'), `name: lab\nnetworks:\n  ${main}\n  ${networks}\n${rest}\n`);
+}
+
+function farm(...words: readonly string[]) {
+  return spawnSync('ip', [...inSpace, command, '-C', directory, ...words], { encoding: 'utf8', timeout: 30_000 });
+}
+
+function badFindings(): readonly FindingJson[] {
+  const { stdout, status } = farm('doctor', '--json');
+  const bad = (JSON.parse(stdout) as readonly FindingJson[]).filter(({ state }) => state === 'bad');
+  expect(status).toBe(bad.length === 0 ? 0 : 1);
+  return bad;
+}
+
+beforeAll(async () => {
+  execFileSync('ip', ['netns', 'add', space]);
+  sh(/* sh */ `ip link set lo up
+    for n in 0 1; do
+      ip link add "eth$n" up type veth peer name "peer$n"
+      ip link set "peer$n" up
+      ip address add "10.1$n.0.1/24" dev "eth$n"
+    done`);
+  sh(`${command} init ${directory} --name lab --interface eth1 --address 10.11.0.1/24 2>&1`);
+  await makeImage(join(directory, 'images'), { name: 'debian-13', files: { 'etc/issue': 'farm\n' } });
+});
+afterAll(() => {
+  spawnSync('ip', ['netns', 'delete', space]);
+  rmSync(directory, { recursive: true });
+});
+
+it('gives the command that adds the route to a network behind a relay', () => {
+  configure('room: { via: main, address: 10.12.0.0/24, router: 10.12.0.1 }');
+  expect(badFindings()).toMatchObject([{ check: 'network room', says: 'this server has no route to 10.12.0.0/24' }]);
+  sh('ip route add default via 10.10.0.254');
+  const [finding] = badFindings();
+  expect(finding?.says).toContain('leaves by eth0');
+  sh(/ip route add [^,]+/.exec(finding?.remedy ?? '')?.[0] ?? 'false');
+  expect(badFindings()).toEqual([]);
+});
+
+it('finds a network behind a relay whose PCs get no router', () => {
+  configure('room: { via: main, address: 10.13.0.0/24 }');
+  sh('ip route add 10.13.0.0/24 via 10.11.0.254');
+  expect(badFindings()).toMatchObject([{ remedy: expect.stringContaining('set `router` of network room') }]);
+});
+
+it('names the key that leaves port 80 to a web server, as farm serve does', async ({ onTestFinished }) => {
+  const listening = "require('node:http').createServer().listen(80, () => console.log('listening'))";
+  const web = spawn('ip', [...inSpace, process.execPath, '-e', listening]);
+  onTestFinished(() => void web.kill('SIGKILL'));
+  await once(web.stdout, 'data');
+  configure();
+  const remedy = badFindings()[0]?.remedy ?? 'no hint';
+  expect(farm('serve').stderr).toContain(remedy);
+  configure('', /`(http_port: \d+)`/.exec(remedy)?.[1]);
+  expect(badFindings()).toEqual([]);
+});
+
+it('finds a certificate that keeps farm serve from starting', () => {
+  configure('', 'tls: { certificate: cert.pem, key: key.pem }');
+  expect(badFindings()).toMatchObject([{ says: expect.stringMatching(/^farm serve cannot start: .*cert\.pem/) }]);
+});
+
+it('finds a missing link, but accepts a bridge without machines', () => {
+  configure();
+  sh('ip link set peer1 down');
+  expect(badFindings()).toMatchObject([{ says: expect.stringContaining('nothing is plugged into eth1') }]);
+  sh('ip link delete eth1; ip link add eth1 up type bridge; ip address add 10.11.0.1/24 dev eth1');
+  sh('ip tuntap add tap0 mode tap; ip link set tap0 master eth1 up');
+  expect(badFindings()).toEqual([]);
+});
+
+it('finds a missing loader before the farm has nodes', () => {
+  configure();
+  rmSync(join(directory, 'images/debian-13/current/loaders/ipxe.efi'));
+  expect(badFindings()).toMatchObject([{ says: expect.stringContaining('loaders/ipxe.efi is missing') }]);
+});
