@@ -1,10 +1,13 @@
 // Announces the server's addresses, and logs when it loses one.
-import type { FarmError } from '../base/errors.ts';
+import { FarmError } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import { announceAddress } from '../base/network/announce.ts';
+import { defaultRouteInterfaces } from '../base/network/default-route.ts';
+import { interfaceAddresses } from '../base/network/interface-addresses.ts';
 import { localAddresses } from '../base/network/local-addresses.ts';
 import type { Service } from '../base/service.ts';
-import { cidrText, type Farm } from '../farm/config/farm.ts';
+import type { Farm, Network } from '../farm/config/farm.ts';
+import { missingAddressHint } from '../farm/explain/address-advice.ts';
 import { hasAddress, type ServerAddress, serverAddresses } from '../farm/host/server-addresses.ts';
 
 const pollIntervalMs = 2000;
@@ -27,8 +30,21 @@ export function announceAddresses(farm: Farm, log: Log): Service {
 export function watchAddresses(farm: Farm, log: Log): Service {
   return endingAll(
     'address',
-    serverAddresses(farm).map((server) => watchAddress(server, log)),
+    serverAddresses(farm).map((server) => watchAddress(server, farm, log)),
   );
+}
+
+/** Gives `address.absent` the hint that fits the server's NIC. Returns any other error as it is. */
+export function withAddressHint(error: unknown, { networks }: Farm): unknown {
+  if (!(error instanceof FarmError) || error.code !== 'address.absent') return error;
+  const addressesOf = interfaceAddresses();
+  const isMissing = ({ link, server }: Network): boolean =>
+    link.kind === 'direct' && !addressesOf(link.interface).some(({ address }) => address === server);
+  const network = networks.find(isMissing);
+  if (network === undefined) return error;
+  const nic = network.link.interface;
+  const found = { addresses: addressesOf(nic), hasDefaultRoute: defaultRouteInterfaces().includes(nic) };
+  return new FarmError(error.code, error.message, missingAddressHint(network, found), error);
 }
 
 function endingAll(name: string, ends: readonly (() => Promise<void>)[]): Service {
@@ -36,14 +52,21 @@ function endingAll(name: string, ends: readonly (() => Promise<void>)[]): Servic
 }
 
 /** Returns the function that ends the watch. */
-function watchAddress(server: ServerAddress, log: Log): () => Promise<void> {
+function watchAddress(server: ServerAddress, { networks }: Farm, log: Log): () => Promise<void> {
   const { nic, address } = server;
-  const hint = `run ip addr add ${cidrText(server)} dev ${nic}, and check this machine's network settings`;
+  const network = networks.find(({ name }) => name === server.network);
+  // A lease that has ended leaves no trace on the NIC.
+  const hadDefaultRoute = defaultRouteInterfaces().includes(nic);
+  const report = (): void => {
+    const addresses = localAddresses().flatMap((each) => (each.interface === nic ? (each.network ?? []) : []));
+    const hint = network && missingAddressHint(network, { addresses, hasDefaultRoute: hadDefaultRoute });
+    log('error', 'serve.address-lost', { interface: nic, address, hint });
+  };
   // DHCP alone also runs on a machine that never has the address.
   let had = hasAddress(server);
   const timer = setInterval(() => {
     const has = hasAddress(server);
-    if (had === true && has === false) log('error', 'serve.address-lost', { interface: nic, address, hint });
+    if (had === true && has === false) report();
     had = has ?? had;
   }, pollIntervalMs);
   return async () => clearInterval(timer);

@@ -6,7 +6,7 @@ import { type HttpRoutes, startHttpServer } from '../boot/http/server.ts';
 import { controlSocket, stateDirectory } from '../farm/config/directory.ts';
 import { requireBootDisks } from '../farm/disks/missing.ts';
 import { readKey } from '../farm/edit/key-file.ts';
-import { announceAddresses, watchAddresses } from './address-watch.ts';
+import { announceAddresses, watchAddresses, withAddressHint } from './address-watch.ts';
 import { prepareLeases, startDhcp } from './dhcp-service.ts';
 import { watchDisks } from './disk-watch.ts';
 import { watchMounts } from './mount-watch.ts';
@@ -77,7 +77,7 @@ export async function startFarmServer(options: FarmServerOptions): Promise<Servi
     await startServices(wiring, options, running);
   } catch (error) {
     await close();
-    throw error;
+    throw wiring === undefined ? error : withAddressHint(error, wiring.context.live.published.farm);
   }
   const sockets = [...running.core, wiring.nodeServices, ...running.ofFeatures].flatMap((each) => each.sockets);
   return { name: 'farm', sockets, close };

@@ -99,19 +99,6 @@ it('reports a web server on ::, but not dnsmasq on another interface', async () 
   }
 });
 
-it('detects a competing dnsmasq', async () => {
-  const other = await dnsmasq(there, 'eth0', '10.11.0.100,10.11.0.150');
-  try {
-    const found = doctor().findings.find(({ check }) => check === 'other DHCP, main');
-    expect(found).toMatchObject({
-      state: 'bad',
-      says: expect.stringContaining('(10.11.0.254) gives out addresses here too'),
-    });
-  } finally {
-    other.kill('SIGKILL');
-  }
-});
-
 it('distinguishes a missing cable from a missing address', () => {
   ip('-n', there, 'link', 'set', 'eth0', 'down');
   try {

@@ -71,6 +71,7 @@ const third = 'add_nic eth2 02:00:00:00:00:02';
 
 it('asks which interface leads to the PCs, and assigns its address', async () => {
   const { screen, after } = await init(third, '', 'eth2\r', 'n\r', 'n\r', 'y\r', 'n\r', 'n\r');
+  expect(screen).toMatch(/^ {2}eth0: .*, 192\.168\.1\.2\/24, leads to a router$/m);
   expect(screen).toContain('  eth1: 02:00:00:00:00:01, switched off\n  eth2: 02:00:00:00:00:02, switched off\n');
   expect(screen).toContain('  farm unit --install\n');
   expect(after).toBe('status 0; farms: room; files: farm-eth2; addresses: eth0 192.168.1.2/24 eth2 10.11.0.1/24');
@@ -239,7 +240,7 @@ it.each([
 });
 
 it.each([
-  ['a NIC is typed wrongly', third, '', ['eht1\r'], 2, '"eht1" is not one of the interfaces eth1, eth2'],
+  ['a NIC is typed wrongly', third, '', ['eht1\r'], 2, '"eht1" is not one of the interfaces eth0, eth1, eth2'],
   ['Ctrl-C is pressed', third, '', ['\x03'], 130, 'Which interface'],
   ['--yes would have to guess the NIC', third, '--yes', [], 2, 'which interface is connected to the PCs: eth1, eth2'],
   [

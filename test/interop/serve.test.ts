@@ -77,7 +77,8 @@ async function restart(): Promise<void> {
 }
 
 function doctor(): string {
-  return spawnSync(process.execPath, [command, '-C', directory, 'doctor'], { encoding: 'utf8' }).stdout;
+  const args = ['netns', 'exec', spaces.server, process.execPath, command, '-C', directory, 'doctor'];
+  return spawnSync('ip', args, { encoding: 'utf8' }).stdout;
 }
 
 /** The next event of that name, with these fields, in the server's log. */

@@ -122,7 +122,7 @@ export function doctorCommand(features: readonly Feature[]): Command {
       for (const check of await loadParts(features.map(({ doctor }) => doctor)))
         findings.push(...(await check({ farm, status, facts })));
       reportFindings(options, findings);
-      if (findings.some(({ state }) => state === 'bad')) process.exitCode = 1;
+      if (findings.some(({ state, mayStopEveryBoot }) => state === 'bad' || mayStopEveryBoot)) process.exitCode = 1;
     });
 }
 

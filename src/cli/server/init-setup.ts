@@ -13,6 +13,7 @@ import { setPersistentAddress, temporaryAddressCommands } from '../../farm/host/
 import { installedOptions } from '../../farm/systemd/unit-install.ts';
 import type { Feature } from '../../feature.ts';
 import { failureText } from '../failure-text.ts';
+import type { NetworkChoice } from './init-network.ts';
 import { installService } from './unit.ts';
 
 /** Polled every 100 ms, because systemd-networkd assigns the address asynchronously. */
@@ -46,7 +47,7 @@ export async function offerImage({ directory }: Farm, image: string, confirm: Co
 
 /** Runs the confirmed steps and returns commands for the rest. The server is not started without `missingPackages`. */
 export async function setUpServer(
-  farm: Farm,
+  { farm, wouldCompete }: NetworkChoice,
   confirm: Confirm,
   missingPackages: readonly string[],
   features: readonly Feature[],
@@ -86,8 +87,7 @@ export async function setUpServer(
         service,
       ];
   }
-  // A second DHCP server would disrupt the uplink network.
-  if (found?.hasDefaultRoute === true) return ['farm doctor   # finds the other DHCP server of this network', service];
+  if (wouldCompete) return ['farm doctor   # finds the other DHCP server of this network', service];
   const isServed =
     install === '' &&
     (await confirm('Start the server, now and at every boot?')) &&

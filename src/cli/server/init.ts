@@ -2,7 +2,7 @@
 
 import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { Command } from 'commander';
+import { Command, Option } from 'commander';
 import { FarmError } from '../../base/errors.ts';
 import { refuseUnmounted } from '../../base/files/mounts.ts';
 import { installCommand, makeImageCommand } from '../../base/installed/packages.ts';
@@ -10,15 +10,17 @@ import { didYouMean } from '../../base/validation-errors.ts';
 import { shimRisk } from '../../boot/loader-choice.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { configFile, imagesDirectory, stateDirectory } from '../../farm/config/directory.ts';
-import type { Farm } from '../../farm/config/farm.ts';
+import { cidrText, type Farm } from '../../farm/config/farm.ts';
 import type { InitSwitch } from '../../farm/config/feature-settings.ts';
 import { editConfig } from '../../farm/edit/edit-config.ts';
 import {
   assertNoFarm,
+  assignedAddresses,
   defaultImage,
   type InitOptions,
   initFarm,
   initSwitches,
+  likelyInterfaces,
   switchedOn,
 } from '../../farm/edit/init-farm.ts';
 import { overlapFindings } from '../../farm/explain/doctor-overlap.ts';
@@ -30,6 +32,7 @@ import { recipeNames } from '../../image/recipe.ts';
 import { cidrArgument } from '../options.ts';
 import { printWarnings } from '../print-warnings.ts';
 import { promptLine, promptYesNo } from '../prompt.ts';
+import { chooseDhcp, type NetworkChoice } from './init-network.ts';
 import { offerImage, offerPackages, setUpServer } from './init-setup.ts';
 
 const secureBootNote = `PCs with Secure Boot will boot only once you allow shim; farm status then shows how.
@@ -48,6 +51,12 @@ export function initCommand(features: readonly Feature[]): Command {
       return text;
     })
     .option('--range <first-last>', 'address range for nodes')
+    .addOption(
+      new Option(
+        '--dhcp <mode>',
+        'who gives out addresses: farm (full), or a router, while farm (proxy) or the router (off) names the boot file',
+      ).choices(['full', 'proxy', 'off']),
+    )
     .option('--domain <domain>', 'DNS domain of the nodes (default: farm.lan)')
     .option('--image <recipe>', `image that nodes boot, e.g. classroom (default: ${defaultImage})`);
   for (const { key, optionHelp } of initSwitches()) command.option(`--${key}`, optionHelp);
@@ -76,7 +85,7 @@ async function init(
   const farm = resumed ?? (await create(directory, options, answers));
   const nics = new Map(localNics(undefined).map((nic) => [nic.name, nic]));
   printWarnings(farm.networks.flatMap((network) => overlapFindings(network, nics)));
-  await setUp(farm, answers, features);
+  await setUp(await chooseDhcp(farm, answers === 'terminal'), answers, features);
 }
 
 /** Returns the farm in `directory`, if it has no nodes yet and root wants to finish what an earlier run began. */
@@ -98,7 +107,8 @@ async function create(directory: string, options: InitOptions, answers: Answers)
   }
   if (answers === 'yes' && process.geteuid?.() !== 0)
     throw new FarmError('usage', '--yes changes system settings and requires root', 'run it with sudo');
-  const nic = options.interface ?? (answers === 'none' ? undefined : await chooseInterface(answers === 'terminal'));
+  const nic =
+    options.interface ?? (answers === 'none' ? undefined : await chooseInterface(options, answers === 'terminal'));
   const local = localNics(nic);
   const isAbsent = nic !== undefined && !local.some(({ name }) => name === nic);
   const absence = `this machine has no interface ${nic}; it has ${local.map(({ name }) => name).join(', ') || 'none'}`;
@@ -110,9 +120,9 @@ async function create(directory: string, options: InitOptions, answers: Answers)
   return farm;
 }
 
-async function setUp(created: Farm, answers: Answers, features: readonly Feature[]): Promise<void> {
+async function setUp(choice: NetworkChoice, answers: Answers, features: readonly Feature[]): Promise<void> {
   const interactive = answers === 'terminal';
-  const farm = interactive ? await offerChoices(created) : created;
+  const farm = interactive ? await offerChoices(choice.farm) : choice.farm;
   for (const notice of initSwitches().flatMap((each) => each.notice?.(farm) ?? [])) console.log(notice);
   // --yes stands for the questions about interface and service alone.
   const ask = async (question: string) => interactive && (await promptYesNo(question, process.stdout));
@@ -121,7 +131,7 @@ async function setUp(created: Farm, answers: Answers, features: readonly Feature
   if (interactive)
     await offerPackages([...(await lacking('missingPackages')), ...(await lacking('wantedPackages'))], ask);
   const confirm = async (question: string) => answers === 'yes' || (await ask(question));
-  const remaining = await setUpServer(farm, confirm, await lacking('missingPackages'), features);
+  const remaining = await setUpServer({ ...choice, farm }, confirm, await lacking('missingPackages'), features);
   const image = farm.profiles[0]?.image ?? defaultImage;
   const isBuilt =
     existsSync(join(imagesDirectory(farm.directory), image, 'current')) || (await offerImage(farm, image, ask));
@@ -147,16 +157,25 @@ async function offer({ key, question }: InitSwitch, farm: Farm): Promise<Farm> {
 }
 
 /** Prompts if there are several candidates. Guessing is unsafe, because the server will run DHCP there. */
-async function chooseInterface(interactive: boolean): Promise<string | undefined> {
-  const names = localNics(undefined).flatMap(({ name, hasDefaultRoute }) => (hasDefaultRoute ? [] : [name]));
-  if (names.length < 2) return undefined;
-  if (!interactive)
+async function chooseInterface(options: InitOptions, interactive: boolean): Promise<string | undefined> {
+  const local = localNics(undefined);
+  const likely = likelyInterfaces(local, options);
+  if (likely.length < 2) return undefined;
+  if (!interactive) {
+    // Without --dhcp, no server is started on an interface with a default route, so a guess does no harm.
+    if (options.dhcp === undefined && likely.every(({ hasDefaultRoute }) => hasDefaultRoute)) return undefined;
+    const names = local.flatMap((nic) => (likely.includes(nic) ? [nic.name] : []));
     throw new FarmError(
       'usage',
       `farm cannot tell which interface is connected to the PCs: ${names.join(', ')}`,
       'name one with --interface; nothing was created',
     );
-  for (const name of names) console.log(`  ${name}: ${describeNic(name)}`);
+  }
+  for (const nic of local) {
+    const facts = [describeNic(nic.name), ...assignedAddresses(nic).map(cidrText)];
+    console.log(`  ${nic.name}: ${facts.join(', ')}${nic.hasDefaultRoute ? ', leads to a router' : ''}`);
+  }
+  const names = local.map(({ name }) => name);
   const answer = await promptLine('Which interface is connected to the PCs?', process.stdout);
   if (names.includes(answer)) return answer;
   throw new FarmError(

@@ -49,6 +49,8 @@ export interface InitSwitch {
   readonly key: string;
   readonly place: 'farm' | 'network';
   readonly comment: string;
+  /** True if the key is left out where another DHCP server gives out the addresses. */
+  readonly needsFullDhcp?: boolean;
   /** The comment lines that follow the key. */
   readonly furtherComments?: readonly string[];
   /** Returns what the administrator should know about the new farm. */

@@ -17,11 +17,14 @@ import { FarmError } from '../../base/errors.ts';
 import { makeDirectory } from '../../base/files/make-directory.ts';
 import { refuseUnmounted } from '../../base/files/mounts.ts';
 import { replaceFile } from '../../base/files/replace-file.ts';
+import type { InterfaceAddress } from '../../base/network/interface-addresses.ts';
+import type { DhcpMode } from '../../protocols/dhcp/callbacks.ts';
 import { InvalidConfigError, parseFarm } from '../config/config.ts';
 import { configFile, imagesDirectory, overlayDirectory, stateDirectory } from '../config/directory.ts';
 import type { Farm } from '../config/farm.ts';
 import type { InitSwitch } from '../config/feature-settings.ts';
 import { featureSettings } from '../config/features.ts';
+import { modeLines, networkComments } from './init-dhcp.ts';
 import { makeKey } from './key-file.ts';
 import { newLoginKey } from './login-key.ts';
 import { yamlScalarText } from './nodes-text.ts';
@@ -31,6 +34,7 @@ export interface InitOptions {
   readonly interface?: string | undefined;
   readonly address?: string | undefined;
   readonly range?: string | undefined;
+  readonly dhcp?: DhcpMode | undefined;
   readonly domain?: string | undefined;
   readonly image?: string | undefined;
   readonly autoShim?: boolean | undefined;
@@ -41,7 +45,7 @@ export interface InitOptions {
 /** A network interface of this machine, with its IPv4 addresses. */
 export interface LocalInterface {
   readonly name: string;
-  readonly addresses: readonly Cidr[];
+  readonly addresses: readonly InterfaceAddress[];
   readonly hasDefaultRoute: boolean;
 }
 
@@ -83,10 +87,11 @@ export function assertNoFarm(directory: string): void {
 export function initFarm(directory: string, options: InitOptions, local: readonly LocalInterface[]): InitResult {
   assertNoFarm(directory);
   const path = resolve(directory);
+  refuseExcludedSwitches(options);
   const proposals: string[] = [];
   const chosen = chooseInterface(options, local, proposals);
   const address = chooseAddress(options, chosen, local, proposals);
-  const range = options.range ?? defaultRange(address, proposals);
+  const range = options.range ?? defaultRange(address, options, proposals);
   const name = options.name ?? farmName(path, proposals);
   const { domain = 'farm.lan', image = defaultImage, autoShim = false } = options;
   const loginKey = newLoginKey();
@@ -96,6 +101,7 @@ export function initFarm(directory: string, options: InitOptions, local: readonl
     interface: chosen.name,
     address,
     range,
+    dhcp: options.dhcp,
     image,
     autoShim,
     loginKey: loginKey.line,
@@ -109,6 +115,21 @@ export function initFarm(directory: string, options: InitOptions, local: readonl
   loginKey.save(path);
   replaceFile(join(path, configFile), text);
   return { farm, proposals };
+}
+
+/** Returns true if the options leave the addresses to another DHCP server. */
+function joinsNetwork({ dhcp = 'full' }: Pick<InitOptions, 'dhcp'>): boolean {
+  return dhcp !== 'full';
+}
+
+function refuseExcludedSwitches(options: InitOptions): void {
+  const excluded = initSwitches().find(({ key, needsFullDhcp }) => needsFullDhcp && options.switches?.includes(key));
+  if (excluded === undefined || !joinsNetwork(options)) return;
+  throw new FarmError(
+    'usage',
+    `--${excluded.key} cannot be used with --dhcp ${options.dhcp}, where the network has a router of its own`,
+    `leave out --${excluded.key}; nothing was created`,
+  );
 }
 
 /** The keys of a new farm.yaml that are named after the option that fills them. */
@@ -148,14 +169,38 @@ export function switchedOn(text: string, key: string): string {
   return new RegExp(`^ *${key}:`, 'm').test(text) ? text : text.replace(`# ${key}: true`, `${key}: true`);
 }
 
-function switchLines(place: InitSwitch['place'], indent: string): string {
-  const switches = initSwitches().filter((each) => each.place === place);
+/** Removes one of `initSwitches`, on or off, and its comment from the text of a farm.yaml. */
+export function withoutSwitch(text: string, { key, comment }: InitSwitch): string {
+  const own = [`# ${comment}`, `# ${key}: true`, `${key}: true`];
+  return text
+    .split('\n')
+    .filter((line) => !own.includes(line.trim()))
+    .join('\n');
+}
+
+function switchLines(place: InitSwitch['place'], indent: string, options: Pick<InitOptions, 'dhcp'>): string {
+  const switches = initSwitches().filter(
+    (each) => each.place === place && !(each.needsFullDhcp && joinsNetwork(options)),
+  );
   const lines = switches.flatMap(({ key, comment, furtherComments = [] }) => [
     comment,
     `${key}: true`,
     ...furtherComments,
   ]);
   return lines.map((line) => `${indent}# ${line}\n`).join('');
+}
+
+/** Returns the NICs to which the PCs are most likely connected, the likeliest first. */
+export function likelyInterfaces(
+  local: readonly LocalInterface[],
+  options: Pick<InitOptions, 'dhcp'>,
+): readonly LocalInterface[] {
+  const routed = local.filter(({ hasDefaultRoute }) => hasDefaultRoute);
+  const spare = local.filter(({ hasDefaultRoute }) => !hasDefaultRoute);
+  const inUse = spare.filter((nic) => assignedAddresses(nic).length > 0);
+  const unused = spare.filter((nic) => !inUse.includes(nic));
+  const likely = joinsNetwork(options) ? [...routed, ...inUse] : [...inUse, ...unused];
+  return likely.length > 0 ? likely : local;
 }
 
 function chooseInterface(options: InitOptions, local: readonly LocalInterface[], proposals: string[]): LocalInterface {
@@ -167,20 +212,20 @@ function chooseInterface(options: InitOptions, local: readonly LocalInterface[],
         hasDefaultRoute: false,
       }
     );
-  // The nodes are most likely on a NIC without the default route.
-  const spare =
-    local.find((nic) => !nic.hasDefaultRoute && assignedAddresses(nic).length > 0) ??
-    local.find(({ hasDefaultRoute }) => !hasDefaultRoute);
-  const chosen = spare ?? local[0];
+  const [chosen] = likelyInterfaces(local, options);
   if (chosen === undefined) {
     proposals.push('interface eth0: this machine has no network interface besides loopback');
     return { name: 'eth0', addresses: [], hasDefaultRoute: false };
   }
-  proposals.push(`interface ${chosen.name}: ${whyChosen(chosen, local)}`);
+  proposals.push(`interface ${chosen.name}: ${whyChosen(chosen, local, options)}`);
   return chosen;
 }
 
-function whyChosen(chosen: LocalInterface, local: readonly LocalInterface[]): string {
+function whyChosen(chosen: LocalInterface, local: readonly LocalInterface[], options: InitOptions): string {
+  if (joinsNetwork(options))
+    return chosen.hasDefaultRoute
+      ? 'it leads to the router'
+      : 'none here has a default route; --interface names another';
   if (chosen.hasDefaultRoute) {
     return `${local.length === 1 ? 'the only one here' : 'all here have a default route'}; it also leads to your other network, so mind its DHCP server`;
   }
@@ -205,6 +250,12 @@ function chooseAddress(
     return address;
   }
   const [own] = assignedAddresses(chosen);
+  if (own === undefined && joinsNetwork(options))
+    throw new FarmError(
+      'address.cidr',
+      `${chosen.name} has no address, and with --dhcp ${options.dhcp} the server needs one in the router's network`,
+      "connect it, or name a free address outside the router's pool with --address; nothing was created",
+    );
   const used = local.flatMap(({ addresses }) => addresses);
   const address =
     own ??
@@ -226,7 +277,7 @@ function chooseAddress(
 }
 
 /** Suggests a range that leaves the first tenth of the network, at most ten addresses, to switches and printers. */
-function defaultRange(address: Cidr, proposals: string[]): string {
+function defaultRange(address: Cidr, options: InitOptions, proposals: string[]): string {
   const network = ipv4Number(networkAddress(address));
   const broadcast = ipv4Number(broadcastAddress(address));
   const size = (~prefixMask(address.prefix) >>> 0) + 1;
@@ -238,7 +289,8 @@ function defaultRange(address: Cidr, proposals: string[]): string {
     );
   const first = network + Math.max(1, Math.min(10, Math.floor(size / 10)));
   const text = `${ipv4FromNumber(first)}-${ipv4FromNumber(broadcast - 1)}`;
-  proposals.push(`range ${text}: node addresses come from here`);
+  const use = joinsNetwork(options) ? 'placeholders until each node has booted' : 'node addresses come from here';
+  proposals.push(`range ${text}: ${use}`);
   return text;
 }
 
@@ -265,17 +317,19 @@ function configText(values: {
   interface: string;
   address: Cidr;
   range: string;
+  dhcp: DhcpMode | undefined;
   image: string;
   autoShim: boolean;
   loginKey: string;
 }): string {
+  const comments = networkComments(values.dhcp);
   return `# A farm of diskless machines. Edit by hand as you like: commands that change this file keep your comments.
 # For every key, see: farm docs reference/farm.yaml
 
 name: ${yamlScalarText(values.name)}
 domain: ${yamlScalarText(values.domain)}
 
-${switchLines('farm', '')}
+${switchLines('farm', '', values)}
 # PCs with Secure Boot need shim, which can stop an older Linux on their disks from starting (farm docs nodes/own-system).
 # With false, only nodes whose loader is set to shim get it. With true, so does any UEFI PC after a failed boot.
 auto_shim: ${values.autoShim}
@@ -291,13 +345,8 @@ networks:
     # The server's interface and address on the farm's network.
     interface: ${yamlScalarText(values.interface)}
     address: ${values.address.address}/${values.address.prefix}
-    # Node addresses are taken from here.
-    range: ${values.range}
-    # Give unknown machines a temporary lease (or, with register, add them as nodes):
-    # unknown: lease
-    # dynamic: an address range outside the one above
-${switchLines('network', '    ')}    # Or through another router:
-    # router: ${suggestedRouter(values.address)}
+${modeLines(values.dhcp)}${comments.range}    range: ${values.range}
+${comments.unknown}${switchLines('network', '    ', values)}${comments.router}    # router: ${suggestedRouter(values.address)}
     # name_servers: [9.9.9.9]
 
 profiles:

@@ -10,7 +10,7 @@ import { lookUpRoute, type Route } from '../../base/network/route-lookup.ts';
 import { run } from '../../base/processes.ts';
 import { readManifest, squashfsFile } from '../../image/manifest.ts';
 import { imagesDirectory, stateDirectory } from '../config/directory.ts';
-import type { Farm } from '../config/farm.ts';
+import type { Farm, Network } from '../config/farm.ts';
 import { readServerAccounts } from '../config/users/server-account-files.ts';
 import { withServerAccounts } from '../config/users/server-accounts.ts';
 import { lostKeyHint } from '../edit/key-file.ts';
@@ -18,11 +18,11 @@ import { Images } from '../images/images.ts';
 import type { FarmStatus } from '../machines/status.ts';
 import { sampleAddress } from './booting-nodes.ts';
 import type { ServerAccountsFact, ServerFacts } from './doctor.ts';
-import type { DhcpProbe } from './doctor-dhcp.ts';
 import type { ServerNic } from './doctor-nic.ts';
 import { tryPorts } from './doctor-ports.ts';
 import { parseFilterTables } from './firewall/tables.ts';
-import { probeDhcp } from './other-dhcp.ts';
+import { type FarmActivity, probeNetwork } from './other-dhcp/farm-probe.ts';
+import type { DhcpProbe } from './other-dhcp/offers.ts';
 import { fullSharedPaths } from './shared-space.ts';
 import { startErrors } from './start-errors.ts';
 
@@ -35,15 +35,16 @@ export async function gatherFacts(
   overlayFaults: ServerFacts['overlayFaults'],
 ): Promise<ServerFacts> {
   const { directory } = farm;
+  const runningNodes = new Set(nodes.flatMap(({ name, stage }) => (serving && stage === 'up' ? [name] : [])));
+  const nics = readNics();
   const [otherServers, firewall, clockSynchronised] = await Promise.all([
-    probes(farm, isRoot),
+    isRoot ? probes(farm, nics, { serving, runningNodes }) : new Map<string, DhcpProbe>(),
     filterTables(),
     synchronised(),
   ]);
   const { bavail, bsize } = statfsSync(imagesDirectory(directory));
   const images = new Images(directory, []);
   const wanted = new Set([...farm.profiles, ...farm.nodes.map(({ profile }) => profile)].map(({ image }) => image));
-  const nics = readNics();
   return {
     isRoot,
     serving,
@@ -128,14 +129,20 @@ function keyMode(directory: string): number {
   }
 }
 
-async function probes(farm: Farm, isRoot: boolean): Promise<ReadonlyMap<string, DhcpProbe>> {
-  if (!isRoot) return new Map();
-  const targets = farm.networks.flatMap(({ name, link, dhcp }) =>
-    link.kind === 'direct' && dhcp !== 'off' ? [{ name, nic: link.interface }] : [],
+async function probes(
+  farm: Farm,
+  nics: ServerFacts['nics'],
+  activity: FarmActivity,
+): Promise<ServerFacts['otherServers']> {
+  // A NIC without a link has a finding of its own.
+  const direct = farm.networks.filter(
+    ({ link }) => link.kind === 'direct' && nics.get(link.interface)?.carrier !== false,
   );
-  return new Map(
-    await Promise.all(targets.map(async ({ name, nic }): Promise<[string, DhcpProbe]> => [name, await probeDhcp(nic)])),
-  );
+  const probe = async (network: Network): Promise<[string, DhcpProbe]> => [
+    network.name,
+    await probeNetwork(farm, network, nics.get(network.link.interface), activity),
+  ];
+  return new Map(await Promise.all(direct.map(probe)));
 }
 
 /** Uses sysfs, which also lists NICs without an address. */

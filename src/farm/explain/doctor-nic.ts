@@ -1,24 +1,23 @@
 // Checks the server's interface and address in a network, for `farm doctor`. Pure.
-import type { Cidr } from '../../base/addresses.ts';
 import { cidrText, type Network } from '../config/farm.ts';
+import { leaseWarning, missingAddressHint, type NicAddresses } from './address-advice.ts';
 import type { Finding } from './finding.ts';
 
-export interface ServerNic {
+export interface ServerNic extends NicAddresses {
   readonly up: boolean;
   /** Link state; undefined if unknown. */
   readonly carrier: boolean | undefined;
   /** True for a bridge of virtual machines only, which has no link while they are off. */
   readonly isVirtual?: boolean;
-  readonly addresses: readonly Cidr[];
-  readonly hasDefaultRoute?: boolean;
 }
 
 /** `noLinkState` is the state of the finding that the NIC has no link. */
 export function nicFindings(
-  { name, link, server, subnet }: Network,
+  network: Network,
   nics: ReadonlyMap<string, ServerNic>,
   noLinkState: Finding['state'],
 ): readonly Finding[] {
+  const { name, link, server, subnet } = network;
   if (link.kind !== 'direct') return [];
   const check = `network ${name}`;
   const wanted = `${server}/${subnet.prefix}`;
@@ -41,7 +40,7 @@ export function nicFindings(
         check,
         state: 'bad',
         message: `${link.interface} does not have the address ${server}`,
-        hint: `run ip addr add ${wanted} dev ${link.interface}, and make it persistent in the network configuration`,
+        hint: missingAddressHint(network, found),
       },
     ];
   }
@@ -65,5 +64,7 @@ export function nicFindings(
       },
     ];
   }
+  const lease = leaseWarning(network, found);
+  if (lease !== undefined) return [{ check, state: 'warn', ...lease }];
   return [{ check, state: 'ok', message: `${wanted} on ${link.interface}` }];
 }

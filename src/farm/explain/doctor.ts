@@ -3,11 +3,10 @@
 import { takenPortHint } from '../../base/network/bind-error.ts';
 import type { Route } from '../../base/network/route-lookup.ts';
 import { httpPortAdvice, httpsPortAdvice } from '../../boot/http/port-advice.ts';
-import type { Farm } from '../config/farm.ts';
+import type { Farm, Network } from '../config/farm.ts';
 import { configWarnings } from '../config/warnings.ts';
 import type { OverlayProblem } from '../published/farm-overlay.ts';
 import { severityIn } from './booting-nodes.ts';
-import { type DhcpProbe, dhcpFindings } from './doctor-dhcp.ts';
 import { type ImageFacts, imageFindings } from './doctor-images.ts';
 import { nicFindings, type ServerNic } from './doctor-nic.ts';
 import { optionFindings } from './doctor-options.ts';
@@ -16,6 +15,8 @@ import { routeFindings } from './doctor-routes.ts';
 import type { Finding } from './finding.ts';
 import { firewallFindings } from './firewall/findings.ts';
 import type { FilterTable } from './firewall/tables.ts';
+import { dhcpFindings } from './other-dhcp/findings.ts';
+import type { DhcpProbe } from './other-dhcp/offers.ts';
 import type { FullSharedPath } from './shared-space.ts';
 
 export interface WantedPort {
@@ -82,7 +83,7 @@ export function diagnose(farm: Farm, facts: ServerFacts): readonly Finding[] {
       ...nicFindings(network, facts.nics, severityIn(farm, network)),
       ...overlapFindings(network, facts.nics),
       ...routeFindings(farm, network, facts.routes?.get(network.name)),
-      ...dhcpFindings(network, facts.otherServers.get(network.name)),
+      ...otherDhcp(farm, network, facts),
     ]),
     ...checkService(facts),
     ...(facts.startErrors ?? []).map((error): Finding => ({ check: 'server', state: 'bad', ...error })),
@@ -102,6 +103,17 @@ export function diagnose(farm: Farm, facts: ServerFacts): readonly Finding[] {
     checkKeyMode(facts),
     checkClock(facts),
   ];
+}
+
+/** Where farm gives no addresses and has no nodes, a fault harms nobody. */
+function otherDhcp(farm: Farm, network: Network, { otherServers, nics }: ServerFacts): readonly Finding[] {
+  const findings = dhcpFindings(network, otherServers.get(network.name), nics.get(network.link.interface));
+  const isUsed =
+    farm.nodes.length === 0 ||
+    network.unknown.kind === 'register' ||
+    farm.nodes.some((node) => node.network.name === network.name);
+  if (network.dhcp === 'full' || isUsed) return findings;
+  return findings.map((each) => (each.state === 'ok' ? each : { ...each, state: 'warn', mayStopEveryBoot: false }));
 }
 
 function checkPrivileges({ isRoot, serving }: ServerFacts): readonly Finding[] {

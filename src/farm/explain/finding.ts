@@ -6,6 +6,8 @@ export interface Finding {
   readonly state: 'ok' | 'warn' | 'bad';
   readonly message: string;
   readonly hint?: string | undefined;
+  /** True for a warning after which doctor cannot say that any PC boots, so that its exit status is 1. */
+  readonly mayStopEveryBoot?: boolean;
 }
 
 /** A finding in `farm doctor --json` and in the API, whose released keys are `says` and `remedy`. */
@@ -15,6 +17,6 @@ export interface FindingJson extends Pick<Finding, 'check' | 'state'> {
 }
 
 /** Keeps further fields, such as `nodes`. */
-export function findingJson({ check, state, message, hint, ...rest }: Finding): FindingJson {
+export function findingJson({ check, state, message, hint, mayStopEveryBoot: _, ...rest }: Finding): FindingJson {
   return { check, state, says: message, ...(hint === undefined ? {} : { remedy: hint }), ...rest };
 }

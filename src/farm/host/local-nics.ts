@@ -29,6 +29,10 @@ function isEthernet(name: string): boolean {
   return existsSync(path) && readFileSync(path, 'utf8').trim() === '1'; // ARPHRD_ETHER
 }
 
+export function isWireless(name: string): boolean {
+  return existsSync(join(sysfs, name, 'phy80211'));
+}
+
 /** Formats a NIC's MAC address and link state. */
 export function describeNic(name: string): string {
   const read = (file: string): string => readFileSync(join(sysfs, name, file), 'utf8').trim();

@@ -23,6 +23,7 @@ export const settings = defineSettings({
   initSwitch: {
     key: 'internet',
     place: 'network',
+    needsFullDhcp: true,
     comment: 'Let the nodes reach the internet through this server:',
     optionHelp: 'let the nodes reach the internet through this server',
     question,
@@ -54,6 +55,7 @@ function internetConflict({ link, dhcp, router, server }: Network): string | und
 /** Asks only if another interface than the nodes' has the default route. */
 async function question({ networks }: Farm): Promise<{ readonly text: string } | undefined> {
   const [uplink] = (await import('./forwarding.ts')).uplinksOf(networks);
-  if (uplink === undefined || networks.some(({ internet }) => internet !== undefined)) return undefined;
+  if (uplink === undefined || networks.some(({ internet, dhcp }) => internet !== undefined || dhcp !== 'full'))
+    return undefined;
   return { text: `Let the PCs reach the internet through ${uplink}?` };
 }

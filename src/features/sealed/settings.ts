@@ -1,7 +1,7 @@
 // The keys `sealed` and `trusted_nodes` of farm.yaml. The first chooses the sealed trust policy.
 import * as z from 'zod';
 import type { ValidationIssue } from '../../base/validation-errors.ts';
-import type { Node } from '../../farm/config/farm.ts';
+import type { Farm, Node } from '../../farm/config/farm.ts';
 import { defineSettings, exclusionError } from '../../farm/config/feature-settings.ts';
 import type { OpenmosixSetting } from '../../farm/config/openmosix-setting.ts';
 import { isSealed, sealedTrust } from './trust.ts';
@@ -29,7 +29,7 @@ export const settings = defineSettings({
     notice: (farm) =>
       isSealed(farm)
         ? 'In a sealed farm, programs migrate by themselves only to the trusted_nodes of farm.yaml. There are none yet (farm docs jobs/sealed).'
-        : undefined,
+        : sharedNetworkNotice(farm),
     optionHelp: 'trust neither the network nor root on a node; recommended for classrooms',
     question: async (farm) =>
       isSealed(farm)
@@ -41,6 +41,12 @@ export const settings = defineSettings({
     missingPackages: async (farm) => (isSealed(farm) ? (await import('./wireguard.ts')).missingTunnelPackages() : []),
   },
 });
+
+function sharedNetworkNotice({ networks }: Farm): string | undefined {
+  return networks.every(({ dhcp }) => dhcp === 'full')
+    ? undefined
+    : "This farm is not sealed, so a machine on its network that copies a node's MAC address gets that node's files, and one that listens can read them; `sealed: true` in farm.yaml prevents both.";
+}
 
 /** Refuses the settings that need checkpoints, or a key that all nodes share. */
 function openmosixErrors(nodes: readonly Node[]): readonly ValidationIssue[] {

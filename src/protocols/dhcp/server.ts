@@ -13,6 +13,7 @@ import { BroadcastFallback } from './broadcast-fallback.ts';
 import type { DhcpCallbacks, Leases } from './callbacks.ts';
 import { ExchangeLog } from './exchange-log.ts';
 import { type DhcpPacket, decodePacket, encodePacket } from './packet.ts';
+import { isProbeToDrop } from './probe-mark.ts';
 import { overloadQueueLength, type QueuedRequest, RequestQueue } from './request-queue.ts';
 import type { Route } from './route.ts';
 import { deliverReply, type UdpAddress } from './send-reply.ts';
@@ -230,7 +231,8 @@ class DhcpServer {
 
   private processRequest(queued: QueuedRequest<Source>): void {
     const request = this.read(queued);
-    if (request !== undefined) this.handle(request, queued.from);
+    if (request === undefined || isProbeToDrop(request, (address) => this.options.callbacks.isServer(address))) return;
+    this.handle(request, queued.from);
   }
 
   /** Returns undefined for a malformed datagram. */

@@ -30,7 +30,7 @@ const well: ServerFacts = {
   serving: false,
   nics: new Map([['eth1', eth1]]),
   ports: ports(),
-  otherServers: new Map([['main', { kind: 'heard', servers: [] }]]),
+  otherServers: new Map([['main', { kind: 'heard', nodes: [], offers: [] }]]),
   firewall: [],
   clockSynchronised: true,
   freeBytes: 1e11,
@@ -117,11 +117,6 @@ describe('farm doctor', () => {
       'a bridge whose virtual machines are off',
       { nics: new Map([['eth1', { ...eth1, carrier: false, isVirtual: true }]]) },
       /^warn .* nothing is plugged into eth1/,
-    ],
-    [
-      'another DHCP server',
-      { otherServers: new Map([['main', { kind: 'heard', servers: [ipv4('10.11.0.254')] }]]) },
-      /^bad other DHCP, main: another DHCP server \(10\.11\.0\.254\) gives out addresses here too.* -> .*dhcp: proxy/,
     ],
     [
       'a wire that could not be looked at',
@@ -305,20 +300,5 @@ describe('farm doctor', () => {
     const found = diagnose(parseFarm(text('', 'users_from_server: 2000-2999\n'), '/lab'), { ...well, serverAccounts });
     expect(found.some(({ check }) => check === 'users of this server')).toBe(true);
     expect(troubles(found)).toEqual(wanted.map((start) => expect.stringContaining(start)));
-  });
-
-  it('reports a missing external DHCP server in a network that needs one', () => {
-    const proxy = parseFarm(text(', dhcp: proxy'), '/lab');
-    expect(troubles(diagnose(proxy, well))[0]).toMatch(
-      /^bad other DHCP, main: no DHCP server gives out addresses here/,
-    );
-    expect(
-      troubles(
-        diagnose(proxy, {
-          ...well,
-          otherServers: new Map([['main', { kind: 'heard', servers: [ipv4('10.11.0.254')] }]]),
-        }),
-      ),
-    ).toEqual([]);
   });
 });

@@ -1,0 +1,98 @@
+// The part of `farm init` that looks at the nodes' network, and offers proxy DHCP beside another DHCP server.
+
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { configFile } from '../../farm/config/directory.ts';
+import type { Farm, Network } from '../../farm/config/farm.ts';
+import { editConfig } from '../../farm/edit/edit-config.ts';
+import { setsDhcp, withProxyDhcp } from '../../farm/edit/init-dhcp.ts';
+import { assignedAddresses, initSwitches, type LocalInterface, withoutSwitch } from '../../farm/edit/init-farm.ts';
+import { isOnForeignNetwork, leaseWarning } from '../../farm/explain/address-advice.ts';
+import { dhcpFindings } from '../../farm/explain/other-dhcp/findings.ts';
+import type { DhcpProbe } from '../../farm/explain/other-dhcp/offers.ts';
+import { probeDhcp } from '../../farm/explain/other-dhcp/probe.ts';
+import { isWireless, localNics } from '../../farm/host/local-nics.ts';
+import { printWarnings } from '../print-warnings.ts';
+import { promptYesNo } from '../prompt.ts';
+
+export interface NetworkChoice {
+  readonly farm: Farm;
+  /** True if starting the server would, or might, add a second DHCP server that nobody has asked for. */
+  readonly wouldCompete: boolean;
+}
+
+/** Sends a probe only if `interactive`, and only if farm.yaml does not say who gives out the addresses. */
+export async function chooseDhcp(farm: Farm, interactive: boolean): Promise<NetworkChoice> {
+  const [network] = farm.networks;
+  const nic = network && localNics(network.link.interface).find(({ name }) => name === network.link.interface);
+  if (network === undefined || nic === undefined) return { farm, wouldCompete: false };
+  const choice = await choose(farm, network, nic, interactive);
+  const lease = leaseWarning(network, nic);
+  if (lease !== undefined) printWarnings([lease]);
+  if (isWireless(nic.name))
+    printWarnings([
+      {
+        message: `${nic.name} is a Wi-Fi interface: the nodes' files will be slow, and some access points drop boot requests`,
+        hint: `PCs boot only by cable; if you can, connect this server by cable too, and correct \`interface\` and \`address\` in ${configFile}`,
+      },
+    ]);
+  return choice;
+}
+
+async function choose(farm: Farm, network: Network, nic: LocalInterface, interactive: boolean): Promise<NetworkChoice> {
+  if (setsDhcp(readFileSync(join(farm.directory, configFile), 'utf8'))) return { farm, wouldCompete: false };
+  const isForeign = isOnForeignNetwork(nic);
+  const edit = `write \`dhcp: proxy\` in network ${network.name} of ${configFile}`;
+  if (!interactive) {
+    if (isForeign)
+      printWarnings([
+        {
+          message: `${nic.name} is on a network that probably has a DHCP server, and farm would be a second one`,
+          hint: `to leave the addresses to that server, create the farm with --dhcp proxy, or ${edit}`,
+        },
+      ]);
+    return { farm, wouldCompete: nic.hasDefaultRoute };
+  }
+  if (!isForeign && assignedAddresses(nic).length === 0) return { farm, wouldCompete: false };
+  console.log(`looking for a DHCP server on ${nic.name} ...`);
+  const probe = await probeDhcp({
+    nic: nic.name,
+    server: network.server,
+    nodes: [],
+    isServedByFarm: false,
+    expectsServer: isForeign,
+    endsAtFirstServer: true,
+  });
+  const offer = probe.kind === 'heard' ? probe.offers.find(({ address }) => address !== undefined) : undefined;
+  if (offer === undefined) {
+    const result = probe.kind === 'heard' ? 'No DHCP server answered' : `farm could not look (${probe.why})`;
+    const doubt = `, but ${nic.name} seems to lead to a router, which may answer only machines that it knows. If so, ${edit}`;
+    console.log(`${result}${isForeign ? doubt : ''}.`);
+    return { farm, wouldCompete: isForeign };
+  }
+  if (nic.addresses.some(({ address }) => address === offer.server)) {
+    warnOfOffers(network, probe, nic);
+    return { farm, wouldCompete: true };
+  }
+  console.log(
+    `The DHCP server ${offer.server} gives out the addresses on ${nic.name}, and a second one would disturb that network.`,
+  );
+  if (await promptYesNo('Leave the addresses to it, and only boot the PCs (proxy DHCP)?', process.stdout))
+    return { farm: await switchToProxy(farm, probe, nic), wouldCompete: false };
+  console.log(`The server is not started, since it would compete with ${offer.server}.`);
+  return { farm, wouldCompete: true };
+}
+
+async function switchToProxy({ directory }: Farm, probe: DhcpProbe, nic: LocalInterface): Promise<Farm> {
+  const excluded = initSwitches().filter(({ needsFullDhcp }) => needsFullDhcp === true);
+  const { farm, before } = await editConfig(directory, (text) => withProxyDhcp(excluded.reduce(withoutSwitch, text)));
+  for (const { key } of excluded)
+    if (new RegExp(`^ *${key}: true`, 'm').test(before))
+      console.log(`\`${key}\` is left out, since the router of that network does the same.`);
+  for (const network of farm.networks.slice(0, 1)) warnOfOffers(network, probe, nic);
+  return farm;
+}
+
+function warnOfOffers(network: Network, probe: DhcpProbe, nic: LocalInterface): void {
+  printWarnings(dhcpFindings(network, probe, nic).filter(({ state }) => state !== 'ok'));
+}
