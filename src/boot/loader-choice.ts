@@ -22,6 +22,15 @@ const autoLoaderOrder: Readonly<Record<BootableFirmware, readonly [string, ...st
   'efi-x64': ['snponly.efi', 'shimx64.efi', 'ipxe.efi'],
 };
 
+/** True for the name of a file that a firmware gets as its loader. */
+export function isLoaderFile(file: string): boolean {
+  return Object.values(loaderFiles).some((files) => Object.values(files).includes(file));
+}
+
+export function isIpxeFile(file: string): boolean {
+  return Object.values(loaderFiles).some((files) => files.ipxe === file || files['ipxe-snp'] === file);
+}
+
 /** The price of shim, for messages: see set_sbat_uefi_variable in its sbat.c. */
 export const shimRisk =
   "shim raises the firmware's SBAT level, which can stop an older Linux on the PC's disk from starting (farm docs nodes/own-system)";

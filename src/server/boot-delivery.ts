@@ -8,7 +8,7 @@ import type { BootTracker } from '../farm/machines/boot-tracker.ts';
 import type { FirmwareBoots } from '../farm/machines/firmware-boots.ts';
 import type { LiveFarm } from '../farm/published/live.ts';
 import type { DhcpExchange } from '../protocols/dhcp/exchange.ts';
-import type { BootFileBody, BootFiles } from './boot-files.ts';
+import { type BootFileBody, type BootFileFound, type BootFiles, isMenuOrLoader } from './boot-files.ts';
 
 /** Returns the file at `path` (no leading slash); undefined if there is none for this client. */
 export type DeliverBootFile = (path: string, client: Ipv4) => Promise<BootFileBody | undefined>;
@@ -33,9 +33,7 @@ export function createBootDelivery({ files, actions, bootTracker, live, clock }:
     return network.dhcp !== 'full' && farm.networks.every(({ server }) => server !== client);
   };
 
-  return async (path, client) => {
-    const found = files.find(path, client);
-    if (found === undefined) return undefined;
+  const deliver = async (found: BootFileFound, path: string, client: Ipv4): Promise<BootFileBody | undefined> => {
     const { menuOf } = found;
     if (menuOf === undefined || !isOwn(menuOf, client)) {
       bootTracker.fetched(client, found.stage, found.detail);
@@ -53,6 +51,14 @@ export function createBootDelivery({ files, actions, bootTracker, live, clock }:
     bootTracker.modules.noteMenu(menuOf.name, menu.isPartial === true);
     bootTracker.fetched(menuOf.address, menu.stage, menu.detail);
     return menu.body;
+  };
+
+  return async (path, client) => {
+    const found = files.find(path, client);
+    const body = found === undefined ? undefined : await deliver(found, path, client);
+    if (!live.published.byAddress.has(client) && isMenuOrLoader(path))
+      bootTracker.evidence.strayRequest(client, { named: found?.menuOf, isServed: found !== undefined });
+    return body;
   };
 }
 

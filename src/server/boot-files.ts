@@ -48,6 +48,11 @@ const imageFile =
 /** Matches the bare file names that loaders use to request additional files. */
 const bareLoader = /^(?:[\w-]+\.(?:kpxe|pxe|efi|0|c32|nbi)|memtest)$/i;
 
+/** True for the path of a menu or a loader, whether or not there is one for the client. */
+export function isMenuOrLoader(path: string): boolean {
+  return menuRequest(path) !== undefined || bareLoader.test(path.replace(/^images\/.*\/loaders\//, ''));
+}
+
 /** `template` is the iPXE menu template; the other templates are in the same directory. */
 export function bootFiles(
   live: LiveFarm,

@@ -46,6 +46,9 @@ export interface RouteParts extends Omit<NodeCallParts, 'release'> {
 /** How long a command waits for the server to load earlier edits. */
 const reloadTimeoutMs = 3000;
 
+/** The calls with which an initramfs begins. */
+const initramfsPaths = ['/boot-key', '/stage'];
+
 export interface FarmRoutes {
   readonly routes: HttpRoutes;
   /** Returns true for periodic requests, which are not logged; only the changes that they carry are. */
@@ -69,7 +72,10 @@ export function farmRoutes(parts: RouteParts): FarmRoutes {
 
   const handleCall = async (call: NodeCall, request: HttpRequest, client: Ipv4): Promise<HttpResponse> => {
     const node = live.published.byAddress.get(client);
-    if (node === undefined) return { kind: 'error', status: 403, message: `${client} is not a node of this farm` };
+    if (node === undefined) {
+      if (initramfsPaths.includes(request.path)) bootTracker.evidence.strayInitramfs(client);
+      return { kind: 'error', status: 403, message: `${client} is not a node of this farm` };
+    }
     // A node asks for its peers before it can have a tunnel.
     const refusal = peersPath.test(request.path) ? undefined : gate.refusal(request);
     return refusal ?? call(request, node);
@@ -86,6 +92,7 @@ export function farmRoutes(parts: RouteParts): FarmRoutes {
     if (menuRequest(path)?.menu === 'nbi')
       return { kind: 'error', status: 404, message: 'Net boot images go out by TFTP' };
     const body = await deliver(path, client);
+    if (body !== undefined && request.method === 'GET') bootTracker.evidence.download(client, path, 'done');
     return body?.kind === 'text' ? { ...body, type: 'text/plain; charset=utf-8' } : body;
   };
 
@@ -139,8 +146,10 @@ export function farmRoutes(parts: RouteParts): FarmRoutes {
     if (client === undefined) return withFeatures(request);
     if (page.has(path)) return page.answer(request);
     // Agents report often, and name their node themselves.
-    if (path !== reportPath && !(await parts.admits(client)))
+    if (path !== reportPath && !(await parts.admits(client))) {
+      bootTracker.evidence.strayRequest(client, { isServed: false });
       return { kind: 'error', status: 409, message: `${client} is the address of another node` };
+    }
     return withFeatures(request);
   };
 

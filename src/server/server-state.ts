@@ -56,7 +56,12 @@ export class ServerState {
     this.images = images;
     this.imageParts = new ImageParts(directory);
     this.moduleOptions = new ModuleOptions(directory, this.imageParts);
-    this.bootTracker = new BootTracker(live, clock, log, { images, servesDhcp: only.includes('dhcp'), hasLiveTunnel });
+    this.bootTracker = new BootTracker(live, clock, log, {
+      images,
+      servesDhcp: only.includes('dhcp'),
+      servesBootFiles: only.includes('tftp') && only.includes('http'),
+      hasLiveTunnel,
+    });
     this.disrupted = new DisruptedNodes(live, (node) => this.bootTracker.machineOf(node), clock, log);
     this.actions = new BootActions(live, log);
     this.registrar = new Registrar({ live, log, clock });

@@ -58,7 +58,7 @@ export function directNetworks({ networks }: Farm): readonly Network[] {
 export type Starter = (network: Network, shared: ServiceContext) => Promise<Service | undefined>;
 
 export const starters: Readonly<Record<'tftp' | 'http' | 'ntp' | 'ndp', Starter>> = {
-  tftp: async ({ server }, { live, deliver, tftpPacer, log, clock }) => {
+  tftp: async ({ server }, { live, deliver, bootTracker, tftpPacer, log, clock }) => {
     const { tftp } = live.published.farm;
     return startTftpServer({
       address: server,
@@ -70,6 +70,7 @@ export const starters: Readonly<Record<'tftp' | 'http' | 'ntp' | 'ndp', Starter>
         const place = directUploadPlace(live, client);
         return place === undefined ? undefined : { ...place, name: path.slice(path.lastIndexOf('/') + 1) };
       },
+      observe: (client, name, outcome) => bootTracker.evidence.download(client, name, outcome),
       singlePort: tftp.singlePort,
       largestBlock: tftp.largestBlock,
       pacer: tftpPacer,

@@ -128,7 +128,11 @@ export class Wiring {
       observe: (exchange, sourcePort) => this.observe(exchange, sourcePort),
       routes,
       isRoutine,
-      deliver: async (path, client) => ((await follower.admits(client)) ? deliver(path, client) : undefined),
+      deliver: async (path, client) => {
+        if (await follower.admits(client)) return deliver(path, client);
+        bootTracker.evidence.strayRequest(client, { isServed: false });
+        return undefined;
+      },
       bootTracker,
       yieldToDhcp: () => {
         tftpPacer.yieldToRequests();
@@ -148,7 +152,7 @@ export class Wiring {
     const { damaged, misplaced } = this.imageWatch.faults;
     const waiting = new Set(this.context.downloadQueues.flatMap((queue) => queue.waitingClients()));
     const seen = withNextImages(bootTracker.status(), live.published.byName, images);
-    const problems = this.state.disrupted.problems();
+    const problems = [...this.state.disrupted.problems(), ...(seen.problems ?? [])];
     const status: FarmStatus = {
       ...withProgress(seen, waiting, this.options.clock.now()),
       trust: live.published.farm.trust,

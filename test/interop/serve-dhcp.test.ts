@@ -12,7 +12,7 @@ import { command, farm } from '../support/farm-under-test.ts';
 import { killDhclient, startDhclient } from './dhclient.ts';
 import { ip, makeSpaces, removeNamespaces } from './namespaces.ts';
 
-const programs = ['ip', 'udhcpc', 'dhclient', 'dhcrelay', 'dnsmasq'];
+const programs = ['ip', 'udhcpc', 'dhclient', 'dhcrelay', 'dnsmasq', 'curl'];
 const lacking =
   process.getuid?.() !== 0
     ? 'root is needed'
@@ -355,6 +355,32 @@ describe.skipIf(lacking !== undefined)(`DHCP in farm serve${lacking === undefine
     expect(status.unknown).toMatchObject([{ mac: '52:54:00:33:00:03', detail: 'bios etherboot' }]);
     await server.heard('image.missing');
     expect(server.lines.filter(({ event }) => event === 'image.missing')).toHaveLength(1);
+  });
+
+  it('names a loader that loads itself, and a PC with an unknown address, without serving DHCP', async () => {
+    const directory = newFarm(['dhcp: off'], `nodes:\n  n1: { id: 1, mac: "${macs.a}", ip: 10.11.0.150 }`);
+    const loaders = join(directory, 'images', 'debian-13', '0123456789ab', 'loaders');
+    mkdirSync(loaders, { recursive: true });
+    writeFileSync(join(loaders, 'undionly.kpxe'), 'a loader');
+    symlinkSync('0123456789ab', join(directory, 'images', 'debian-13', 'current'));
+    const server = await serve(directory);
+    ip('-n', spaces.a, 'addr', 'add', '10.11.0.150/24', 'dev', 'eth0');
+    ip('-n', spaces.b, 'addr', 'add', '10.11.0.151/24', 'dev', 'eth0');
+    try {
+      for (let round = 0; round < 3; round++)
+        expect(inside('a', 'curl', '-s', 'tftp://10.11.0.1/undionly.kpxe')).toBe('a loader');
+      await server.heard('boot.stuck', { node: 'n1', cause: 'loader-loop' });
+      inside('b', 'curl', '-s', 'http://10.11.0.1/autoexec.ipxe');
+      await server.heard('boot.stuck', { cause: 'unknown-address' });
+      const status = farm(directory, 'status');
+      expect(status).toMatch(/^n1: the PC loads undionly.kpxe again and again/);
+      expect(status).toContain(`farm add-node ${macs.b} --ip 10.11.0.151\n`);
+    } finally {
+      for (const space of [spaces.a, spaces.b]) {
+        ip('-n', space, 'addr', 'flush', 'dev', 'eth0');
+        ip('-n', space, 'route', 'replace', 'default', 'dev', 'eth0');
+      }
+    }
   });
 
   it("supplements dnsmasq's offers with boot information, on ports 67 and 4011", async () => {

@@ -132,7 +132,9 @@ describe('shim', () => {
     ask(0);
     bootTracker.fetched(address, 'loader', 'autoexec.ipxe');
     seconds(600);
-    expect([nodeFindings(bootTracker.status().nodes, Date.now()), log.mock.calls]).toEqual([[], []]);
+    expect(JSON.stringify([nodeFindings(bootTracker.status().nodes, Date.now()), log.mock.calls])).not.toContain(
+      'shim',
+    );
   });
 });
 

@@ -11,6 +11,7 @@ import { fetchStatus } from '../farm-status.ts';
 import { farmDirectory } from '../options.ts';
 import { report } from '../report.ts';
 import { formatDuration, formatOverlayError, table } from '../text.ts';
+import { stuckBootsText } from './status-problems.ts';
 
 const mebibyte = 2 ** 20;
 
@@ -50,7 +51,7 @@ async function loadConflictsParagraph(status?: FarmStatus): Promise<readonly Par
 }
 
 function statusText(status: FarmStatus, now: number, paragraphs: readonly Paragraph[]): string {
-  const lines = [progressLine(status), loaderProblemText(status)];
+  const lines = [progressLine(status), stuckBootsText(status)];
   if (!status.serving) lines.push('farm serve is not running; this is what it saw last.\n\n');
   if (status.configRejected === true)
     lines.push('farm serve has rejected farm.yaml and uses the last good version. To see why, run: farm doctor\n\n');
@@ -92,18 +93,6 @@ function statusText(status: FarmStatus, now: number, paragraphs: readonly Paragr
   const images = (status.damagedImages ?? []).map(({ error, hint }) => `  ${error}\n    ${hint}\n`);
   if (images.length > 0) lines.push('\nImages that nodes cannot boot:\n', ...images);
   return lines.join('');
-}
-
-/** The text comes before the table, and is wrapped, since `--watch` cuts what does not fit the screen. */
-function loaderProblemText({ nodes }: FarmStatus): string {
-  const stuck = nodes.filter(({ stage, problem }) => (stage === 'dhcp' || stage === 'loader') && problem !== undefined);
-  const hints = new Map(stuck.map(({ problem }) => [problem?.reason, problem?.hint]));
-  const paragraphs = [...hints].map(([reason, hint = '']) => {
-    const names = stuck.filter(({ problem }) => problem?.reason === reason).map(({ name }) => name);
-    const wrapped = hint.replaceAll('. ', '.\n').replace(/(.{1,76})(?:\s|$)/g, '  $1\n');
-    return `${foldNames(names)}: ${reason}\n${wrapped}\n`;
-  });
-  return paragraphs.join('');
 }
 
 function outdatedText({ nodes }: FarmStatus): string {

@@ -3,7 +3,7 @@
 import { slowLinkWarning } from '../../cluster/messages/server/report.ts';
 import { foldNames } from '../config/host-range.ts';
 import type { FarmStatus } from '../machines/status.ts';
-import { disruptionCheck, type NodeStatus } from '../machines/status-response.ts';
+import { disruptionCheck, type NodeStatus, unknownClientCheck } from '../machines/status-response.ts';
 import type { Finding } from './finding.ts';
 
 export interface NodeFinding extends Finding {
@@ -33,10 +33,10 @@ export function nodeFindings(nodes: readonly NodeStatus[], now: number): readonl
   }));
 }
 
-/** Returns the running nodes that a change of farm.yaml has disrupted. */
+/** Returns the running nodes that a change of farm.yaml has disrupted, and the PCs that boot with unknown addresses. */
 export function disruptionFindings({ problems = [] }: FarmStatus): readonly Finding[] {
   return problems
-    .filter(({ check }) => check === disruptionCheck)
+    .filter(({ check }) => check === disruptionCheck || check === unknownClientCheck)
     .map(({ check, reason, hint }) => ({ check, state: 'warn', message: reason, hint }));
 }
 

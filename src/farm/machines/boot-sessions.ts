@@ -38,6 +38,8 @@ export type Verdict = 'valid' | 'stale' | 'invalid';
 export interface BootEnvironment {
   readonly images: { current(name: string): string | undefined; registersKey(version: string): boolean };
   readonly servesDhcp: boolean;
+  /** False if `farm serve --only` omits TFTP or HTTP. Default: true. */
+  readonly servesBootFiles?: boolean;
   /** Returns true while packets come through the node's tunnel. */
   readonly hasLiveTunnel?: (node: string) => boolean;
 }

@@ -5,6 +5,7 @@ import type { Clock } from '../../base/clock.ts';
 import { errorMessage, WireError } from '../../base/errors.ts';
 import { readJson } from '../../base/fields.ts';
 import type { Log } from '../../base/log.ts';
+import { neighbourMac } from '../../base/network/neighbours.ts';
 import type { HttpResponse } from '../../boot/http/responses.ts';
 import type { HttpRequest } from '../../boot/http/server.ts';
 import { formatCommonFeatures } from '../../cluster/cpu-features.ts';
@@ -29,8 +30,9 @@ import { LastNics } from './last-nics.ts';
 import { type BootStage, beginsBoot, type SeenMachine } from './observed.ts';
 import { OverlayAccess } from './overlay-access.ts';
 import { PeerTracker } from './peer-tracker.ts';
-import { hasUnsignedLoader, loaderStartMs, refusedLoader } from './refused-loaders.ts';
 import { type FarmStatus, farmStatus } from './status.ts';
+import { BootEvidence } from './stuck/evidence.ts';
+import { StuckBoots } from './stuck/stuck-boots.ts';
 
 /** After this much silence a machine has left its loader, even without fetching a kernel. */
 const loaderTimeoutMs = 60_000;
@@ -69,6 +71,7 @@ export class BootTracker {
   readonly sessions: BootSessions;
   readonly modules: BootModules;
   readonly peers: PeerTracker;
+  readonly evidence: BootEvidence;
   private readonly live: LiveFarm;
   private readonly clock: Clock;
   private readonly log: Log;
@@ -76,7 +79,7 @@ export class BootTracker {
   private readonly reports = new Map<string, AgentReport>();
   private readonly cluster = new ClusterView();
   private readonly instructions = new CommonInstructions();
-  private readonly loaderTimers = new Map<string, NodeJS.Timeout>();
+  private readonly stuck: StuckBoots;
   private readonly lastNics: LastNics;
   private readonly hasLiveTunnel: BootEnvironment['hasLiveTunnel'];
 
@@ -92,6 +95,18 @@ export class BootTracker {
     this.peers = new PeerTracker(clock);
     this.orders = new CtlQueue(clock.now());
     this.lastNics = new LastNics(this.bootStateStore.all());
+    const nodes = {
+      live,
+      machineOf: (node: Node) => this.machineOf(node),
+      isRunning: (node: Node) => this.sessions.isRunning(node) || this.runsBehindTunnel(node),
+    };
+    this.stuck = new StuckBoots({ ...nodes, clock, log });
+    this.evidence = new BootEvidence(this.stuck, {
+      ...nodes,
+      seesDownloads: environment.servesBootFiles ?? true,
+      neighbourMac,
+      noteUnknown: (mac, address) => this.note(mac, 'seen', undefined, `boots with ${address}`),
+    });
   }
 
   /**
@@ -128,6 +143,7 @@ export class BootTracker {
   registeredKey(node: Node, key: string): { readonly boots: boolean } {
     const boots = runningStages.some((stage) => stage === this.machineOf(node)?.stage);
     if (boots) this.reached(node.address, 'dhcp', 'initramfs');
+    this.stuck.end(node.name);
     this.sessions.begin(node, key);
     this.overlayAccess.noteBooting(node.name);
     return { boots };
@@ -141,25 +157,14 @@ export class BootTracker {
       ? this.sessions.requiresSignature(node)
       : this.sessions.isRunning(node);
     if (isUser) return;
-    this.reached(client, stage, detail);
-    this.watchLoader(node);
-  }
-
-  /** Logs a warning unless the loader that a node has just fetched shows a sign of life. */
-  private watchLoader(node: Node): void {
-    const { name } = node;
-    const isWaiting = (): boolean => hasUnsignedLoader(this.live.published.farm, node, this.machineOf(node));
-    if (this.loaderTimers.has(name) || !isWaiting()) return;
-    const check = (): void => {
-      this.loaderTimers.delete(name);
-      const { reason, hint } = refusedLoader;
-      if (isWaiting()) this.log('warn', 'loader.not-started', { node: name, reason, hint });
-    };
-    this.loaderTimers.set(name, setTimeout(check, loaderStartMs).unref());
+    this.advance(node, stage, detail);
+    this.evidence.request(node, stage, detail);
   }
 
   /** Records a DHCP message. Returns `boots: true` if it starts a new boot. */
-  recordDhcp({ mac, host, client, event }: DhcpExchange): { readonly boots: boolean } {
+  recordDhcp(exchange: DhcpExchange): { readonly boots: boolean } {
+    const { mac, host, client, event } = exchange;
+    this.evidence.dhcp(exchange);
     if (mac === undefined) return { boots: false };
     const isFromMedium = startsFromMedium(client);
     const system = isFromMedium ? 'boot medium' : operatingSystem;
@@ -180,10 +185,16 @@ export class BootTracker {
   /** Records a boot stage for the node with this address. Returns undefined for an unknown address. */
   reached(client: Ipv4 | undefined, stage: BootStage, detail: string): Node | undefined {
     const node = client === undefined ? undefined : this.live.published.byAddress.get(client);
-    const mac = node === undefined ? undefined : this.lastNics.of(node);
-    if (mac !== undefined) this.note(mac, stage, client, detail);
-    if (node !== undefined && runningStages.includes(stage)) this.overlayAccess.noteRunning(node.name);
+    if (node === undefined) return undefined;
+    this.advance(node, stage, detail);
+    if (stage !== 'dhcp') this.stuck.end(node.name);
     return node;
+  }
+
+  private advance(node: Node, stage: BootStage, detail: string): void {
+    const mac = this.lastNics.of(node);
+    if (mac !== undefined) this.note(mac, stage, node.address, detail);
+    if (runningStages.includes(stage)) this.overlayAccess.noteRunning(node.name);
   }
 
   mounted(event: NfsEvent): void {
@@ -297,7 +308,9 @@ export class BootTracker {
   status(): FarmStatus {
     const agentReports = { reports: this.reports, memberReport: (id: number) => this.cluster.of(id) };
     const { farm, byName } = this.live.published;
-    const status = farmStatus(farm, this.bootStateStore.all(), agentReports, true, this.clock.now());
+    const status = this.stuck.describe(
+      farmStatus(farm, this.bootStateStore.all(), agentReports, true, this.clock.now()),
+    );
     const cpuKinds = this.instructions.kinds((node) => byName.has(node));
     return cpuKinds.length === 0 ? status : { ...status, cpuKinds };
   }
@@ -307,7 +320,7 @@ export class BootTracker {
   }
 
   async close(): Promise<void> {
-    for (const timer of this.loaderTimers.values()) clearTimeout(timer);
+    this.stuck.close();
     await this.bootStateStore.close();
     await this.sessions.close();
     await this.modules.close();

@@ -40,11 +40,19 @@ const readMemberReport = objectSchema({
 });
 export type MemberReport = ReturnType<typeof readMemberReport>;
 
-const readProblem = objectSchema({ reason: text, hint: optional(text) });
+const readProblem = objectSchema({
+  /** Why a boot is stuck; docs/troubleshooting.md lists the causes. Absent from other problems. */
+  cause: optional(text),
+  reason: text,
+  hint: optional(text),
+});
 export type Problem = ReturnType<typeof readProblem>;
 
 /** The `check` of the problems of running nodes that a change of farm.yaml has disrupted. */
 export const disruptionCheck = 'running nodes';
+
+/** The `check` of the problems of PCs that boot with an address that is no node's. */
+export const unknownClientCheck = 'unknown PCs';
 
 function timesByStage(parent: Fields, name: string): SeenMachine['reached'] {
   const from = fields(parent.get(name), name);

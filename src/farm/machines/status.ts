@@ -6,7 +6,7 @@ import { type Farm, macsOf, type Node } from '../config/farm.ts';
 import type { OverlayProblem } from '../published/farm-overlay.ts';
 import type { ConflictSummary } from './conflict-summary.ts';
 import { isSilent, type SeenMachine } from './observed.ts';
-import { hasRefusedLoader, refusedLoader } from './refused-loaders.ts';
+import { refusedLoaderOf } from './refused-loaders.ts';
 import type { AgentSummary, MemberReport, NodeStatus, Problem, readStatus } from './status-response.ts';
 
 /** A server's response, with the fields that commands pass on without checking them. */
@@ -85,7 +85,7 @@ export function farmStatus(
         reached,
         agent: summary(reports.get(name)),
         cluster: memberReport(id),
-        problem: hasRefusedLoader(farm, node, machine, now) ? refusedLoader : undefined,
+        problem: refusedLoaderOf(farm, node, machine, now),
       };
     }),
     unknown: machines

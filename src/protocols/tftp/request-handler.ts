@@ -14,10 +14,13 @@ import { Sender } from './sender.ts';
 import type { TftpFile } from './tftp-files.ts';
 import type { TftpClient, TransferSocket } from './transfer-socket.ts';
 
+export type DownloadOutcome = 'done' | 'failed' | 'missing';
+
 /** Server state shared by its transfers. */
 export interface TftpContext {
   readonly source: (path: string, client: Ipv4) => Promise<TftpFile | undefined>;
   readonly upload: ((path: string, client: Ipv4) => Promise<UploadTarget | undefined>) | undefined;
+  readonly observe: ((client: Ipv4, name: string, outcome: DownloadOutcome) => void) | undefined;
   readonly log: Log;
   /** For events that any host can trigger with one datagram. */
   readonly logRateLimited: (level: Level, event: string, fields: Fields) => void;
@@ -88,6 +91,7 @@ async function read(
   if (found === undefined) {
     context.logRateLimited('info', 'tftp.missing', { client, file: name }); // loaders probe for optional files
     context.refuse(peer, errorCodes.notFound, 'File not found');
+    context.observe?.(client, name, 'missing');
     return;
   }
   const content = mode === 'netascii' ? await netasciiFile(found) : found;
@@ -97,6 +101,7 @@ async function read(
   const sender = new Sender({ settings, file, endpoint, pacer, clock });
   onStart(sender);
   const { outcome, transfer } = await sender.ended;
+  if (outcome.kind !== 'probe') context.observe?.(client, name, outcome.kind);
   const stats = { ...transferFields(context, incoming, settings), retransmits: transfer.retransmits };
   switch (outcome.kind) {
     case 'done':

@@ -49,6 +49,8 @@ export interface TftpServerOptions {
   readonly source: (path: string, client: Ipv4) => Promise<TftpFile | undefined>;
   /** Returns the upload destination, or undefined to refuse. If absent, the server is read-only. */
   readonly upload?: (path: string, client: Ipv4) => Promise<UploadTarget | undefined>;
+  /** Called when a download ends, unless the client only wanted the file's size. */
+  readonly observe?: TftpContext['observe'];
   /** Sends everything from the listening port, for firewalls without TFTP tracking. */
   readonly singlePort?: boolean;
   /** Maximum blksize. Defaults to what fits the interface's MTU. */
@@ -105,6 +107,7 @@ class TftpServer implements Service {
     this.context = {
       source: options.source,
       upload: options.upload,
+      observe: options.observe,
       log: options.log,
       logRateLimited: (level, event, fields) => this.logRateLimited(level, event, fields),
       clock: options.clock,

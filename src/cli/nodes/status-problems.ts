@@ -1,0 +1,25 @@
+// Prints the causes of stuck boots for farm status.
+
+import { foldNames } from '../../farm/config/host-range.ts';
+import type { FarmStatus } from '../../farm/machines/status.ts';
+import type { Problem } from '../../farm/machines/status-response.ts';
+
+/** The text comes before the table, and is wrapped, since `--watch` cuts what does not fit the screen. */
+export function stuckBootsText({ nodes, problems = [] }: FarmStatus): string {
+  const alike = new Map<string, string[]>();
+  for (const { name, stage, problem } of nodes) {
+    // An older server gives no cause.
+    if (problem === undefined || (problem.cause === undefined && stage !== 'dhcp' && stage !== 'loader')) continue;
+    const text = problemText(problem);
+    alike.set(text, [...(alike.get(text) ?? []), name]);
+  }
+  const ofNodes = [...alike].map(([text, names]) => `${foldNames(names)}: ${text}`);
+  return [...ofNodes, ...problems.filter(({ cause }) => cause !== undefined).map(problemText)].join('');
+}
+
+/** A command at the end of the hint gets a line of its own, so that it can be copied. */
+function problemText({ reason, hint = '' }: Problem): string {
+  const [advice = '', command] = hint.split(/(?<=:) (?=farm )/);
+  const wrapped = advice.replaceAll('. ', '.\n').replace(/(.{1,76})(?:\s|$)/g, '  $1\n');
+  return `${reason}\n${wrapped}${command === undefined ? '' : `    ${command}\n`}\n`;
+}
