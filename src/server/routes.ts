@@ -21,6 +21,7 @@ import { readTreeRequest, treeRequestPath } from '../farm/roots/end-conflicts.ts
 import { wipePath } from '../farm/roots/private-directories.ts';
 import type { Page } from '../page/page-parts.ts';
 import type { DeliverBootFile } from './boot-delivery.ts';
+import { isMenuOrLoader } from './boot-files.ts';
 import { ctlPath, onCtl } from './ctl.ts';
 import type { FeatureService, NodeCall } from './feature-server.ts';
 import { type NodeCallParts, nodeCallAt, peersPath } from './node-calls.ts';
@@ -70,10 +71,16 @@ export function farmRoutes(parts: RouteParts): FarmRoutes {
     return call === undefined ? featureCalls.get(path) : (request, node) => call(callParts, request, node);
   };
 
+  /** Records a request that is refused because of its address, if it is part of a boot. */
+  const noteStray = (path: string, client: Ipv4): void => {
+    if (initramfsPaths.includes(path)) bootTracker.evidence.strayInitramfs(client);
+    else if (isMenuOrLoader(path.slice(1))) bootTracker.evidence.strayRequest(client, { isServed: false });
+  };
+
   const handleCall = async (call: NodeCall, request: HttpRequest, client: Ipv4): Promise<HttpResponse> => {
     const node = live.published.byAddress.get(client);
     if (node === undefined) {
-      if (initramfsPaths.includes(request.path)) bootTracker.evidence.strayInitramfs(client);
+      noteStray(request.path, client);
       return { kind: 'error', status: 403, message: `${client} is not a node of this farm` };
     }
     // A node asks for its peers before it can have a tunnel.
@@ -147,7 +154,7 @@ export function farmRoutes(parts: RouteParts): FarmRoutes {
     if (page.has(path)) return page.answer(request);
     // Agents report often, and name their node themselves.
     if (path !== reportPath && !(await parts.admits(client))) {
-      bootTracker.evidence.strayRequest(client, { isServed: false });
+      noteStray(path, client);
       return { kind: 'error', status: 409, message: `${client} is the address of another node` };
     }
     return withFeatures(request);

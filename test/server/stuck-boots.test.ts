@@ -25,9 +25,7 @@ import { createBootDelivery } from '../../src/server/boot-delivery.ts';
 import { bootFiles } from '../../src/server/boot-files.ts';
 import { runCommand } from '../support/run-command.ts';
 
-const arp = vi.hoisted(() => new Map<string, string>());
-vi.mock('../../src/base/network/neighbours.ts', () => ({ neighbourMac: (address: string) => arp.get(address) }));
-
+const arp = new Map<Ipv4, Mac>();
 const [server, router, pooled] = [ipv4('10.11.0.1'), ipv4('10.11.0.254'), ipv4('10.11.0.150')];
 const [relay, farPooled] = [ipv4('10.12.0.1'), ipv4('10.12.0.150')];
 const n1 = { mac: mac('52:54:00:00:00:01'), address: ipv4('10.11.0.11') };
@@ -64,7 +62,8 @@ ${moreNodes}`,
   const live = new LiveFarm({ directory, builtinOverlays: [], programFiles: [], log: silentLog });
   const log = vi.fn();
   const images = { current: () => version, registersKey: () => false };
-  const bootTracker = new BootTracker(live, clock, log, { images, servesDhcp: true, servesBootFiles });
+  const neighbourMac = (address: Ipv4) => arp.get(address);
+  const bootTracker = new BootTracker(live, clock, log, { images, servesDhcp: true, servesBootFiles, neighbourMac });
   const actions = new BootActions(live, silentLog);
   const plan = (node: Node) => bootPlan(live.published.farm, node, { images, kernelArgs: [] });
   const callbacks = createDhcpCallbacks(live, plan, () => ({ reason: 'registering', detail: '' }));
@@ -257,6 +256,14 @@ it('a boot file that farm does not have is named, as plain text', async () => {
 });
 
 describe('an address that farm.yaml does not have', () => {
+  it("does not put one PC's downloads on the node whose address it has got", () => {
+    const { bootTracker, status } = serve('proxy');
+    arp.set(n1.address, n2.mac);
+    bootTracker.evidence.download(n1.address, 'old.0', 'missing');
+    seconds(30);
+    expect(status().nodes.map(({ problem }) => problem?.cause)).toEqual([undefined, 'missing-file', undefined]);
+  });
+
   it('is named with the server that answered first, until the node boots with its own', async () => {
     const { ask, loadKernel, problemOf, causes } = serve('full');
     ask(n1, 'rom', { address: pooled, from: router });

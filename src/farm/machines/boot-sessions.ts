@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import * as z from 'zod';
+import type { Ipv4, Mac } from '../../base/addresses.ts';
 import type { Clock } from '../../base/clock.ts';
 import { errorMessage } from '../../base/errors.ts';
 import { JournaledMap } from '../../base/journal/journaled-map.ts';
@@ -40,6 +41,8 @@ export interface BootEnvironment {
   readonly servesDhcp: boolean;
   /** False if `farm serve --only` omits TFTP or HTTP. Default: true. */
   readonly servesBootFiles?: boolean;
+  /** Looks up a client's MAC address. Default: the kernel's ARP table. */
+  readonly neighbourMac?: (address: Ipv4, nic: string) => Mac | undefined;
   /** Returns true while packets come through the node's tunnel. */
   readonly hasLiveTunnel?: (node: string) => boolean;
 }

@@ -104,7 +104,7 @@ export class BootTracker {
     this.evidence = new BootEvidence(this.stuck, {
       ...nodes,
       seesDownloads: environment.servesBootFiles ?? true,
-      neighbourMac,
+      neighbourMac: environment.neighbourMac ?? neighbourMac,
       noteUnknown: (mac, address) => this.note(mac, 'seen', undefined, `boots with ${address}`),
     });
   }

@@ -57,13 +57,12 @@ export class BootEvidence {
 
   /** Records the end of a download. */
   download(client: Ipv4, path: string, outcome: DownloadOutcome): void {
-    const node = this.options.live.published.byAddress.get(client);
-    if (node === undefined || this.options.isRunning(node)) return;
     const file = posix.basename(path).toLowerCase();
+    const node = outcome === 'missing' || isLoaderFile(file) ? this.nodeAt(client) : undefined;
+    if (node === undefined || this.options.isRunning(node)) return;
     if (outcome === 'missing')
       this.stuck.noteStep(node, { kind: 'missing', file: printable(path).slice(0, maxFileNameLength) });
-    else if (isLoaderFile(file))
-      this.stuck.noteStep(node, { kind: outcome === 'done' ? 'loaded' : 'interrupted', file });
+    else this.stuck.noteStep(node, { kind: outcome === 'done' ? 'loaded' : 'interrupted', file });
   }
 
   /**
@@ -80,7 +79,7 @@ export class BootEvidence {
     else if (!isServed) this.noteUnknown(network, client, mac);
   }
 
-  /** Records a call of farm's initramfs from an address that is no node's. */
+  /** Records a call of farm's initramfs from an address that is not the client's in farm.yaml. */
   strayInitramfs(client: Ipv4): void {
     const sender = this.senderOf(client);
     if (sender === undefined) return;
@@ -98,7 +97,7 @@ export class BootEvidence {
   private noteUnknown(network: Network, address: Ipv4, mac: Mac | undefined): void {
     if (network.dhcp === 'full') return;
     if (mac !== undefined) this.options.noteUnknown(mac, address);
-    this.stuck.noteUnknownClient(address, mac);
+    if (!this.options.live.published.byAddress.has(address)) this.stuck.noteUnknownClient(address, mac);
   }
 
   /** Returns what is known of a client; undefined if it is the server itself, or outside the farm's networks. */
@@ -108,6 +107,15 @@ export class BootEvidence {
     if (network.link.kind !== 'direct') return { network, mac: undefined, node: undefined };
     const mac = this.options.neighbourMac(client, network.link.interface);
     return mac === undefined ? undefined : { network, mac, node: this.nodeOf(mac) };
+  }
+
+  /** Where another server gives the addresses, a node's `ip` may have passed to another machine. */
+  private nodeAt(client: Ipv4): Node | undefined {
+    const { byAddress, networkOf } = this.options.live.published;
+    const owner = byAddress.get(client);
+    const sender = networkOf(client)?.dhcp === 'full' ? undefined : this.senderOf(client);
+    if (sender?.mac === undefined) return owner;
+    return sender.node ?? (owner?.mac === undefined ? owner : undefined);
   }
 
   /** A node without `mac` is known by the NIC with which its ROM has asked. */
