@@ -42,7 +42,7 @@ const levels = [
   ['farm/roots', 'farm/explain'],
   ['farm/users', 'farm/conflicts'],
   ['farm'],
-  ['page'],
+  ['page', 'report'],
   ['page/api', 'page/browser'],
   ['page/page.ts'],
   ['server'],

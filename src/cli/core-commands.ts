@@ -146,6 +146,11 @@ export const coreCommands: Readonly<Record<string, CommandEntry>> = {
     summary: 'show the server log',
     load: async () => (await import('./server/log.ts')).logCommand,
   },
+  report: {
+    group: 'SERVER',
+    summary: 'write a text file for a bug report',
+    load: async () => (await import('./server/report.ts')).reportCommand,
+  },
   dhcp: {
     group: 'SERVER',
     summary: 'inspect the DHCP service',

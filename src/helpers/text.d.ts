@@ -15,3 +15,7 @@ declare module '*.hbs' {
   const text: string;
   export default text;
 }
+declare module '*.list' {
+  const text: string;
+  export default text;
+}

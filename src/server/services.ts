@@ -20,6 +20,7 @@ import type { Page } from '../page/page-parts.ts';
 import type { DhcpCallbacks } from '../protocols/dhcp/callbacks.ts';
 import type { DhcpExchange } from '../protocols/dhcp/exchange.ts';
 import type { LeaseStore } from '../protocols/dhcp/leases/lease-store.ts';
+import type { DhcpPacket } from '../protocols/dhcp/packet.ts';
 import { startRouterAdvertiser } from '../protocols/ndp/server.ts';
 import { startNtpServer } from '../protocols/ntp/server.ts';
 import type { Pacer } from '../protocols/tftp/pacer.ts';
@@ -33,7 +34,7 @@ export interface ServiceContext {
   readonly live: LiveFarm;
   readonly callbacks: DhcpCallbacks;
   readonly leases: LeaseStore;
-  readonly observe: (exchange: DhcpExchange, sourcePort: number) => void;
+  readonly observe: (exchange: DhcpExchange, sourcePort: number, request: DhcpPacket) => void;
   readonly routes: HttpRoutes;
   /** Returns true for paths whose requests are logged only at debug level. */
   readonly isRoutine: (path: string) => boolean;

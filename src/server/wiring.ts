@@ -9,6 +9,7 @@ import { createDhcpCallbacks } from '../farm/planning.ts';
 import type { Page, PageParts } from '../page/page-parts.ts';
 import type { DhcpExchange } from '../protocols/dhcp/exchange.ts';
 import { pacer } from '../protocols/tftp/pacer.ts';
+import { BootEventRecorder } from '../report/boot-events.ts';
 import { createBootDelivery, trackDhcpReplies } from './boot-delivery.ts';
 import { bootFiles } from './boot-files.ts';
 import { ConflictWatch } from './conflict-watch.ts';
@@ -41,15 +42,19 @@ export class Wiring {
   readonly page: Page;
   readonly context: ServiceContext;
   private readonly options: WiringOptions;
+  private readonly bootEvents: BootEventRecorder;
   private readonly firmwareBoots: FirmwareBoots;
   private readonly trackDhcpReply: ReturnType<typeof trackDhcpReplies>;
 
   /** Throws as `ServerState`. */
-  constructor(options: WiringOptions) {
+  constructor(given: WiringOptions) {
+    this.bootEvents = new BootEventRecorder(given.directory, given.log, given.clock);
+    const options = { ...given, log: this.bootEvents.tee };
     const { only, log, clock } = options;
     this.options = options;
     this.state = new ServerState(options, (node) => this.gate.hasLiveTunnel(node));
     const { live, images, bootTracker, actions, follower } = this.state;
+    this.bootEvents.follow(live);
     this.imageWatch = new ImageWatch(live, images, log);
     this.conflictWatch = new ConflictWatch(live, options, log);
     this.firmwareBoots = new FirmwareBoots(actions, clock);
@@ -125,7 +130,10 @@ export class Wiring {
         (node) => bootTracker.nicInUse(node),
       ),
       leases: state.leases,
-      observe: (exchange, sourcePort) => this.observe(exchange, sourcePort),
+      observe: (exchange, sourcePort, request) => {
+        this.bootEvents.noteRequest(exchange, request);
+        this.observe(exchange, sourcePort);
+      },
       routes,
       isRoutine,
       deliver: async (path, client) => {
@@ -204,7 +212,7 @@ export class Wiring {
   /** Call this once no request can arrive. NFS reports to the boot tracker, and so stops before it. */
   async close(): Promise<void> {
     const { registrar, follower, leases, actions, bootTracker } = this.state;
-    for (const part of [registrar, follower, leases, this.gate, actions, bootTracker, this.homeWatch])
+    for (const part of [registrar, follower, leases, this.gate, actions, bootTracker, this.homeWatch, this.bootEvents])
       await part.close();
   }
 }

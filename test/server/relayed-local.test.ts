@@ -45,8 +45,9 @@ it.each([
   const { callbacks, observe } = wiring.context;
   const leases = new LeaseTable(() => false);
   const context = { server: ipv4('10.11.0.1'), names: [], callbacks, leases, now: 0, port: 67 } as const;
-  const { exchange } = answerDhcp(composeDiscover({ mac: mac(nic), relay: ipv4(relay) }, 'efi-x64', 'rom'), context);
-  observe(exchange, 67);
+  const request = composeDiscover({ mac: mac(nic), relay: ipv4(relay) }, 'efi-x64', 'rom');
+  const { exchange } = answerDhcp(request, context);
+  observe(exchange, 67, request);
   const { once } = actions.requested(name);
   // The request came from a user if the node reports again.
   actions.restoreIfNotBooted(name, 3600, clock.now());

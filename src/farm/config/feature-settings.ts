@@ -79,6 +79,11 @@ export interface FeatureSettings<
   readonly groupKeys?: GroupKeys;
   /** The schemas of the maps below its keys, by path, from which a mistyped key gets a suggestion. */
   readonly maps?: Readonly<Record<string, z.ZodObject>>;
+  /**
+   * The keys whose values `farm report` may show in public, as paths such as `networks.*.internet`. It leaves out the
+   * values of all others.
+   */
+  readonly reportedKeys?: readonly string[];
   /** Returns the fields that the feature adds to `Farm` (by `declare module`), or changes there. */
   toFarm?(config: Config<Keys, UserKeys, GroupKeys>, farm: Farm): Partial<Farm>;
   /** Does the same for each network, before `toFarm`. */

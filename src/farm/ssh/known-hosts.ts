@@ -20,7 +20,7 @@ export type KnownHosts =
 /** Runs `act` with a known_hosts file for these nodes. */
 export async function withKnownHosts<Result>(
   directory: string,
-  nodes: readonly Node[],
+  nodes: readonly Pick<Node, 'name' | 'address'>[],
   act: (known: KnownHosts) => Promise<Result>,
 ): Promise<Result> {
   const written = join(stateDirectory(directory), 'known_hosts');

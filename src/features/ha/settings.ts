@@ -75,6 +75,7 @@ const haSchema = haObjectSchema.transform(
 
 export const settings = defineSettings({
   keys: { ha: haSchema.optional() },
+  reportedKeys: ['ha.storage'],
   maps: { ha: haObjectSchema, 'ha.servers.*': serverSchema, 'ha.servers.*.fence': fenceSchema },
   toNetwork: ({ ha }, _text, { name, link }) => {
     const nic = nicOfServer(ha, hostname(), link.kind === 'relayed' ? link.via : name);

@@ -12,6 +12,7 @@ declare module '../../farm/config/farm.ts' {
 
 export const settings = defineSettings({
   networkKeys: { internet: z.boolean().default(false) },
+  reportedKeys: ['networks.*.internet'],
   toNetwork: (_config, { internet }, network) => (internet ? routedByServer(network) : {}),
   check: (_config, { networks }) =>
     networks.flatMap((network) => {

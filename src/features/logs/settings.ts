@@ -27,6 +27,7 @@ const schema = z.preprocess(
 
 export const settings = defineSettings({
   keys: { node_logs: schema.optional() },
+  reportedKeys: ['node_logs'],
   maps: { node_logs: mapSchema },
   toFarm: ({ node_logs: nodeLogs }) => ({ nodeLogs }),
   templateValues: (farm) => ({ nodeLogs: farm.nodeLogs !== undefined, netconsole: usesNetconsole(farm) }),

@@ -7,6 +7,7 @@ import { nfsdPort } from './plan.ts';
 
 export const settings = defineSettings({
   keys: { nfsd: z.array(z.string(), 'expected a list of shared paths, such as [/home]').default([]) },
+  reportedKeys: ['nfsd.*'],
   toFarm: ({ nfsd }, { nfs }) => (nfsd.length === 0 ? {} : { nfs: { ...nfs, nfsdPaths: [...new Set(nfsd)] } }),
   check({ nfsd, sealed, ha, reserve }, farm) {
     if (nfsd.length === 0) return [];

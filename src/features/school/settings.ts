@@ -52,6 +52,7 @@ const userKeys = {
 
 export const settings = defineSettings({
   keys: { printer: printerSchema.optional(), veyon: z.boolean().default(false) },
+  reportedKeys: ['veyon'],
   userKeys,
   groupKeys: { class: labelSchema.optional() },
   toFarm({ printer, veyon, users, groups }, farm) {

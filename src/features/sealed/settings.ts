@@ -9,6 +9,7 @@ import { resolveTrustedNodes, trustedNodesSchema } from './trusted-nodes.ts';
 
 export const settings = defineSettings({
   keys: { sealed: z.boolean().default(false), trusted_nodes: trustedNodesSchema },
+  reportedKeys: ['sealed'],
   toFarm: ({ sealed, trusted_nodes: trusted }, farm) => ({
     trustedNodes: resolveTrustedNodes(trusted, farm).nodes,
     ...(sealed && { trust: sealedTrust.name, sshBetweenNodes: false }),

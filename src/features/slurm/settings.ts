@@ -42,6 +42,7 @@ const batchSchema = z
 
 export const settings = defineSettings({
   keys: { batch: batchSchema.optional() },
+  reportedKeys: ['batch', 'batch.queue', 'batch.sleep_after', 'batch.give_way'],
   maps: { batch: batchObjectSchema },
   toFarm: ({ batch }) => ({ batch }),
   check: ({ batch, sealed }) =>

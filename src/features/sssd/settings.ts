@@ -15,6 +15,7 @@ const packages = ['sssd-ldap', 'libnss-sss', 'libpam-sss'];
 
 export const settings = defineSettings({
   keys: { sssd: z.boolean().default(false) },
+  reportedKeys: ['sssd'],
   toFarm: ({ sssd }) => ({ sssd, hasOtherUsers: sssd }),
   check: ({ sssd, sealed }) =>
     sssd && sealed === true

@@ -23,6 +23,7 @@ const swapSchema = z.strictObject({
 
 export const settings = defineSettings({
   keys: { swap: swapSchema.default({ zram: true }) },
+  reportedKeys: ['swap.zram', 'swap.server', 'swap.peers'],
   maps: { swap: swapSchema },
   toFarm: ({ swap: { zram, server = 0, peers = 0 } }) => ({ swap: { zram, server, peers } }),
   check: ({ swap, sealed, ha }) => [

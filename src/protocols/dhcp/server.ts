@@ -35,7 +35,7 @@ export interface DhcpServerOptions {
   readonly leases: Leases & { stable(): Promise<void> };
   readonly log: Log;
   /** Called for every decided request, after the reply (if any) is sent. */
-  readonly observe?: (exchange: DhcpExchange, sourcePort: number) => void;
+  readonly observe?: (exchange: DhcpExchange, sourcePort: number, request: DhcpPacket) => void;
   /** Requests are dropped while this returns true. */
   readonly isPaused?: () => boolean;
   readonly clock: Clock;
@@ -138,6 +138,7 @@ interface Source extends UdpAddress {
 interface Outgoing {
   readonly reply: Extract<DhcpDecision, { readonly kind: 'reply' }>;
   readonly bytes: Buffer;
+  readonly request: DhcpPacket;
   readonly source: Source;
 }
 
@@ -264,16 +265,16 @@ class DhcpServer {
     };
     const reply = answerDhcp(request, context);
     if (reply.kind === 'silence') {
-      this.report(reply.exchange, source, undefined);
+      this.report(reply.exchange, request, source, undefined);
       return;
     }
-    const outgoing: Outgoing = { reply, bytes: encodePacket(reply.packet), source };
+    const outgoing: Outgoing = { reply, bytes: encodePacket(reply.packet), request, source };
     const client = request.chaddr.toString('latin1');
     if (!reply.commits && !this.unsaved.has(client)) this.send(outgoing);
     else if (!this.unsaved.add(client, outgoing)) this.overload();
   }
 
-  private send({ reply, bytes, source }: Outgoing): void {
+  private send({ reply, bytes, request, source }: Outgoing): void {
     const { packet, exchange } = reply;
     const { address, clientPort = 68, clock } = this.options;
     const route = this.broadcastFallback.route(
@@ -294,12 +295,12 @@ class DhcpServer {
       frames,
       sendDatagram,
     });
-    this.report(exchange, source, taken);
+    this.report(exchange, request, source, taken);
   }
 
-  private report(exchange: DhcpExchange, source: Source, route: Route['kind'] | undefined): void {
+  private report(exchange: DhcpExchange, request: DhcpPacket, source: Source, route: Route['kind'] | undefined): void {
     this.log.exchange(exchange, route);
-    this.options.observe?.(exchange, source.port);
+    this.options.observe?.(exchange, source.port, request);
   }
 
   private sendFailed(to: UdpAddress, exchange: DhcpExchange, error: Error): void {

@@ -1,0 +1,35 @@
+import { readFileSync } from 'node:fs';
+import { expect, it } from 'vitest';
+import { keysAt } from '../../src/farm/config/schema.ts';
+import { configText, reportedKernelArgs, reportedKeys } from '../../src/report/config-text.ts';
+import { bootEventFields } from '../../src/report/event-fields.ts';
+import { TextFilter } from '../../src/report/text-filter.ts';
+
+const filter = new TextFilter({ aliases: new Map(), personal: new Set() }, '/srv/farm');
+
+it('a key that is not listed keeps no value, even a harmless one', () => {
+  const unlisted = keysAt([]).filter((key) => !reportedKeys().includes(key));
+  const text = configText(Object.fromEntries(unlisted.map((key) => [key, 12345])), filter);
+  expect(text).toContain('domain: (left out)');
+  expect(text).not.toContain('12345');
+  expect(configText({ http_port: 12345 }, filter)).toBe('http_port: 12345\n');
+});
+
+it('every listed key is one of farm.yaml', () => {
+  const unknown = reportedKeys().filter((key) => {
+    const path = key.split('.').map((part, index, all) => (all[index - 1] === 'shared' && part === '*' ? 0 : part));
+    return path.some((part, index) => part !== '*' && part !== 0 && !keysAt(path.slice(0, index)).includes(part));
+  });
+  expect(unknown).toEqual([]);
+});
+
+it('the manual names every allowed key, kernel argument, event and field', () => {
+  const page = readFileSync(new URL('../../docs/reference/commands/report.md', import.meta.url), 'utf8');
+  const named = new Set([...page.matchAll(/`([^`]+)`/g)].flatMap(([, code = '']) => [code, ...code.split('.')]));
+  const allowed = [
+    ...reportedKeys().flatMap((key) => key.split('.').filter((part) => part !== '*')),
+    ...reportedKernelArgs,
+    ...[...bootEventFields].flat(2),
+  ];
+  expect([...new Set(allowed)].filter((name) => !named.has(name))).toEqual([]);
+});
