@@ -176,6 +176,19 @@ describe.skipIf(busybox === undefined)('a node', () => {
     },
   );
 
+  test.each([
+    ['its domain', 'dns="10.11.0.254 9.9.9.9" domain=lan', 'search lan\nnameserver 10.11.0.254\nnameserver 9.9.9.9\n'],
+    [
+      'its search list',
+      'dns=10.11.0.254 domain=lan search="a.test b.test"',
+      'search a.test b.test\nnameserver 10.11.0.254\n',
+    ],
+    ['no harmful text', "dns=10.11.0.254 domain='$(reboot)'", 'nameserver 10.11.0.254\n'],
+  ])("writes the lease's name servers, with %s", (_what, options, lines) => {
+    boot({ leases: [`${farm} ${options}`] });
+    expect(readFileSync(join(top, 'run/farm/resolv.conf'), 'utf8').replace(/^#.*\n/, '')).toBe(lines);
+  });
+
   const kernelLog = 'bnx2 0000:01:00.0: Direct firmware load for bnx2/bnx2-mips-09-6.2.1b.fw failed with error -2\n';
   const lacking = 'the image lacks the firmware bnx2/bnx2-mips-09-6.2.1b.fw';
 

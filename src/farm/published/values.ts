@@ -165,9 +165,9 @@ function memoized<Key extends object, Value>(make: (key: Key) => Value): (key: K
   };
 }
 
-function networkValues({ name, subnet, server, router }: Network, trust: NodeTrust) {
+function networkValues({ name, subnet, server, router, dhcp }: Network, trust: NodeTrust) {
   const nfsServer = trust.serverAddress({ server });
-  return { name, ...subnet, server, nfsServer, ...(router === undefined ? {} : { router }) };
+  return { name, ...subnet, server, nfsServer, dhcp, ...(router === undefined ? {} : { router }) };
 }
 
 function isIn(path: string, directory: string): boolean {
