@@ -6,7 +6,7 @@ import type { Network } from '../farm/config/farm.ts';
 import { networkPool } from '../farm/config/places.ts';
 import { listensForDhcp, type Published } from '../farm/published/live.ts';
 import type { LeaseStore } from '../protocols/dhcp/leases/lease-store.ts';
-import { startDhcpServer } from '../protocols/dhcp/server.ts';
+import { type DhcpService, startDhcpServer } from '../protocols/dhcp/server.ts';
 import { watchNics } from './nic-watch.ts';
 import { directNetworks, type ServiceContext } from './services.ts';
 
@@ -15,7 +15,7 @@ export async function startDhcp(context: ServiceContext): Promise<Service> {
   const { live, log } = context;
   const { farm } = live.published;
   const networks = directNetworks(farm).filter((network) => listensForDhcp(network, farm.networks));
-  const byNic = new Map<string, Service>();
+  const byNic = new Map<string, DhcpService>();
   const closeAll = () => Promise.all([...byNic.values()].map((service) => service.close()));
   try {
     for (const network of networks) byNic.set(network.link.interface, await startOnNic(network, context));
@@ -40,6 +40,9 @@ export async function startDhcp(context: ServiceContext): Promise<Service> {
     return true;
   }
 
+  live.onPublish(() => {
+    for (const service of byNic.values()) service.reconsider();
+  });
   const watch = watchNics([...byNic.keys()], reopen);
   return {
     name: 'dhcp',
@@ -53,7 +56,7 @@ export async function startDhcp(context: ServiceContext): Promise<Service> {
   };
 }
 
-function startOnNic({ server, link }: Network, context: ServiceContext): Promise<Service> {
+function startOnNic({ server, link }: Network, context: ServiceContext): Promise<DhcpService> {
   const { callbacks, leases, observe, isMuted, log, clock } = context;
   const isPaused = (): boolean => isMuted(link.interface);
   return startDhcpServer({

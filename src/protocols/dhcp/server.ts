@@ -12,6 +12,7 @@ import { answerDhcp, type DhcpContext, type DhcpDecision, type DhcpExchange } fr
 import { BroadcastFallback } from './broadcast-fallback.ts';
 import type { DhcpCallbacks, Leases } from './callbacks.ts';
 import { ExchangeLog } from './exchange-log.ts';
+import { HeldDiscovers } from './held-discovers.ts';
 import { type DhcpPacket, decodePacket, encodePacket } from './packet.ts';
 import { isProbeToDrop } from './probe-mark.ts';
 import { overloadQueueLength, type QueuedRequest, RequestQueue } from './request-queue.ts';
@@ -47,6 +48,8 @@ export interface DhcpService extends Service {
    * saved), `fault`, and the exchange events (`dhcp.offer`, ...).
    */
   counters(): ReadonlyMap<string, number>;
+  /** Sends proxy offers to the boot ROMs that have just asked in vain, if the callbacks know them now. */
+  reconsider(): void;
 }
 
 /** Enough for 100 ms at 10,000 exchanges per second, with each datagram occupying up to 2.3 kB. */
@@ -86,6 +89,7 @@ export async function startDhcpServer(options: DhcpServerOptions): Promise<DhcpS
       (socket) => `udp ${ipv4Any}:${socket.address().port}${name === undefined ? '' : ` on ${name}`}`,
     ),
     counters: () => new Map(server.counters),
+    reconsider: () => server.reconsider(),
     close: () => {
       closed ??= server.close();
       return closed;
@@ -152,6 +156,7 @@ class DhcpServer {
   private readonly queue = new RequestQueue<Source>();
   private readonly broadcastFallback = new BroadcastFallback();
   private readonly unsaved: UnsavedReplies<Outgoing>;
+  private readonly held = new HeldDiscovers<{ readonly request: DhcpPacket; readonly source: Source }>();
   private isWorking = false;
   private isClosed = false;
 
@@ -253,7 +258,21 @@ class DhcpServer {
     }
   }
 
-  private handle(request: DhcpPacket, source: Source): void {
+  reconsider(): void {
+    if (this.isClosed || this.options.isPaused?.() === true) return;
+    this.held.retry(({ request, source }) => {
+      let isAnswered = false;
+      this.guarded(source, () => {
+        const reply = this.decide(request, source);
+        if (reply.kind !== 'reply' || reply.exchange.event !== 'dhcp.proxy-offer') return;
+        isAnswered = true;
+        this.send({ reply, bytes: encodePacket(reply.packet), request, source });
+      });
+      return isAnswered;
+    }, performance.now());
+  }
+
+  private decide(request: DhcpPacket, source: Source): DhcpDecision {
     const { address, callbacks, leases, clock } = this.options;
     const context: DhcpContext = {
       server: address,
@@ -263,13 +282,24 @@ class DhcpServer {
       now: clock.now(),
       port: source.port67 ? 67 : 4011,
     };
-    const reply = answerDhcp(request, context);
+    return answerDhcp(request, context);
+  }
+
+  /** Returns true for the DISCOVER of a boot ROM that would get a proxy offer if it were known. */
+  private awaitsProxyOffer({ reason, asked, relay }: DhcpExchange): boolean {
+    const { callbacks, address } = this.options;
+    return reason === 'unknown-machine' && asked === 'DISCOVER' && callbacks.mode(relay ?? address) === 'proxy';
+  }
+
+  private handle(request: DhcpPacket, source: Source): void {
+    const reply = this.decide(request, source);
+    const client = request.chaddr.toString('latin1');
     if (reply.kind === 'silence') {
+      if (this.awaitsProxyOffer(reply.exchange)) this.held.hold(client, { request, source }, performance.now());
       this.report(reply.exchange, request, source, undefined);
       return;
     }
     const outgoing: Outgoing = { reply, bytes: encodePacket(reply.packet), request, source };
-    const client = request.chaddr.toString('latin1');
     if (!reply.commits && !this.unsaved.has(client)) this.send(outgoing);
     else if (!this.unsaved.add(client, outgoing)) this.overload();
   }
