@@ -7,6 +7,7 @@ import type { Service } from '../base/service.ts';
 import type { HttpResponse } from '../boot/http/responses.ts';
 import type { HttpRequest } from '../boot/http/server.ts';
 import type { Node } from '../farm/config/farm.ts';
+import type { AddressFollower } from '../farm/machines/address-follower.ts';
 import type { BootTracker } from '../farm/machines/boot-tracker.ts';
 import type { FarmStatus } from '../farm/machines/status.ts';
 import type { LiveFarm } from '../farm/published/live.ts';
@@ -52,6 +53,8 @@ export interface ServerContext extends Pick<GuardContext, 'options' | 'log'> {
   /** The protocols that this server speaks. */
   readonly only: readonly ServiceName[];
   readonly bootTracker: BootTracker;
+  /** Tells which node has an address, where another DHCP server assigns them. */
+  readonly follower: Pick<AddressFollower, 'admits' | 'move' | 'nodeAt'>;
   readonly passwords: NodePasswords;
   readonly nodeServices: NodeServices;
   /** Creates a home from /etc/skel unless it exists. Returns the reason if it cannot. */

@@ -20,6 +20,7 @@ import type { TreeOutcome, TreeRequest } from '../farm/roots/end-conflicts.ts';
 import { finishWiping, privateTrees } from '../farm/roots/private-directories.ts';
 import { homesPath } from '../farm/users/homes.ts';
 import { nfsPort, nfsVersions } from '../protocols/nfs/server.ts';
+import { NoReplyError, type Reply } from '../protocols/rpc/message.ts';
 import { mappingsOf } from '../protocols/rpc/portmap/mappings.ts';
 import { startPortmap } from '../protocols/rpc/portmap/server.ts';
 import type { Peer } from '../protocols/rpc/program.ts';
@@ -45,7 +46,7 @@ export interface NfsProcessesOptions {
   readonly count: number;
   readonly logins?: Logins | undefined;
   readonly observe: MountObserver;
-  /** A connection waits for this, and is closed if it resolves to false. */
+  /** A connection or datagram waits for this, and is dropped if it resolves to false. */
   readonly admits: (client: Ipv4) => Promise<boolean>;
   readonly log: Log;
   readonly clock: Clock;
@@ -97,7 +98,7 @@ export class NfsProcesses {
       // Do not await `close`: it completes only after the workers close their connections.
       closers.push(async () => void server.close());
       sockets.push(`tcp ${address}:${port}`);
-      const answer = (peer: Peer, message: Buffer) => this.workerFor(peer.client).relay.forward(peer, message);
+      const answer = (peer: Peer, message: Buffer) => this.forward(peer, message);
       const udp = await serveDatagrams({ name: 'nfs', address, port, answer, log });
       closers.push(() => udp.close());
       const locks = await this.sharedWorker.serveLocks(address);
@@ -115,6 +116,12 @@ export class NfsProcesses {
       throw error;
     }
     return { name: 'nfs', sockets, close };
+  }
+
+  private async forward(peer: Peer, message: Buffer): Promise<Reply> {
+    if (!(await this.options.admits(peer.client)))
+      throw new NoReplyError('the sender is not the node with this address');
+    return this.workerFor(peer.client).relay.forward(peer, message);
   }
 
   private async handOver(socket: Socket): Promise<void> {

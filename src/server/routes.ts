@@ -39,7 +39,7 @@ export interface RouteParts extends Omit<NodeCallParts, 'release'> {
   readonly conflictsCaughtUp: () => Promise<void>;
   readonly page: Page;
   readonly deliver: DeliverBootFile;
-  /** Resolves to false if the client would be taken for another node. */
+  /** Resolves to false if the client would be taken for a node that it is not. */
   readonly admits: (client: Ipv4) => Promise<boolean>;
   readonly jobs: JobsOptions;
 }
@@ -155,7 +155,7 @@ export function farmRoutes(parts: RouteParts): FarmRoutes {
     // Agents report often, and name their node themselves.
     if (path !== reportPath && !(await parts.admits(client))) {
       noteStray(path, client);
-      return { kind: 'error', status: 409, message: `${client} is the address of another node` };
+      return { kind: 'error', status: 409, message: `${client} is the address of a node that has another MAC address` };
     }
     return withFeatures(request);
   };

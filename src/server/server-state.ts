@@ -16,6 +16,7 @@ import { BootActions } from '../farm/machines/action-store.ts';
 import { AddressFollower } from '../farm/machines/address-follower.ts';
 import { BootTracker } from '../farm/machines/boot-tracker.ts';
 import { DisruptedNodes } from '../farm/machines/disrupted-nodes.ts';
+import { OutdatedMaps } from '../farm/machines/outdated-maps.ts';
 import { Registrar } from '../farm/machines/register.ts';
 import { isReporting } from '../farm/machines/status.ts';
 import { bootPlan } from '../farm/planning.ts';
@@ -37,6 +38,7 @@ export class ServerState {
   readonly images: Images;
   readonly bootTracker: BootTracker;
   readonly disrupted: DisruptedNodes;
+  readonly outdatedMaps: OutdatedMaps;
   readonly actions: BootActions;
   readonly registrar: Registrar;
   readonly follower: AddressFollower;
@@ -63,6 +65,7 @@ export class ServerState {
       hasLiveTunnel,
     });
     this.disrupted = new DisruptedNodes(live, (node) => this.bootTracker.machineOf(node), clock, log);
+    this.outdatedMaps = new OutdatedMaps(live, (node) => this.bootTracker.machineOf(node), clock);
     this.actions = new BootActions(live, log);
     this.registrar = new Registrar({ live, log, clock });
     this.follower = new AddressFollower({ live, sessions: this.bootTracker.sessions, neighbourMac, log, clock });

@@ -10,7 +10,7 @@ import type { Page, PageParts } from '../page/page-parts.ts';
 import type { DhcpExchange } from '../protocols/dhcp/exchange.ts';
 import { pacer } from '../protocols/tftp/pacer.ts';
 import { BootEventRecorder } from '../report/boot-events.ts';
-import { createBootDelivery, trackDhcpReplies } from './boot-delivery.ts';
+import { createBootDelivery, type DeliverBootFile, trackDhcpReplies } from './boot-delivery.ts';
 import { bootFiles } from './boot-files.ts';
 import { ConflictWatch } from './conflict-watch.ts';
 import type { FeatureServer, FeatureService, Guard, ServerContext } from './feature-server.ts';
@@ -76,6 +76,7 @@ export class Wiring {
       live,
       only,
       bootTracker,
+      follower,
       passwords,
       nodeServices,
       startTunnelHttp: (address) => startTunnelHttp(address, this.context),
@@ -101,7 +102,13 @@ export class Wiring {
     const { live, images, bootTracker, actions, follower } = state;
     const { scriptTemplate, guards, log, clock } = this.options;
     const files = bootFiles(live, (node, action) => state.plan(node, action), scriptTemplate);
-    const deliver = createBootDelivery({ files, actions, bootTracker, live, clock });
+    const deliverByAddress = createBootDelivery({ files, actions, bootTracker, live, clock });
+    const deliver: DeliverBootFile = async (path, client) => {
+      const address = await follower.bootAddress(client);
+      if (address !== undefined) return deliverByAddress(path, address);
+      bootTracker.evidence.strayRequest(client, { isServed: false });
+      return undefined;
+    };
     const { routes, isRoutine } = farmRoutes({
       live,
       images,
@@ -136,11 +143,7 @@ export class Wiring {
       },
       routes,
       isRoutine,
-      deliver: async (path, client) => {
-        if (await follower.admits(client)) return deliver(path, client);
-        bootTracker.evidence.strayRequest(client, { isServed: false });
-        return undefined;
-      },
+      deliver,
       bootTracker,
       yieldToDhcp: () => {
         tftpPacer.yieldToRequests();
@@ -160,7 +163,11 @@ export class Wiring {
     const { damaged, misplaced } = this.imageWatch.faults;
     const waiting = new Set(this.context.downloadQueues.flatMap((queue) => queue.waitingClients()));
     const seen = withNextImages(bootTracker.status(), live.published.byName, images);
-    const problems = [...this.state.disrupted.problems(), ...(seen.problems ?? [])];
+    const problems = [
+      ...this.state.disrupted.problems(),
+      ...this.state.outdatedMaps.problems(),
+      ...(seen.problems ?? []),
+    ];
     const status: FarmStatus = {
       ...withProgress(seen, waiting, this.options.clock.now()),
       trust: live.published.farm.trust,

@@ -9,6 +9,9 @@ import { macs, type Pc, WiredRoom } from './wired-room.ts';
 const room = new WiredRoom('prx');
 const note = join(room.top, 'note');
 
+/** rpcinfo(8) calls NFS's NULL procedure. The port is the last two numbers of the address: 8 * 256 + 1. */
+const nullCallByUdp = 'timeout 2 rpcinfo -T udp -a 10.11.0.1.8.1 100003 3 && echo answered || echo unavailable';
+
 /** The school's server gives each PC the address with this last number, and the PC takes it. */
 async function boot(...pcs: readonly (readonly [Pc, number])[]): Promise<void> {
   const hosts = pcs.map(([pc, number]) => `--dhcp-host=${macs[pc]},10.11.0.${number}`);
@@ -67,4 +70,19 @@ it('a boot loader and a report find the node too', async () => {
 it('a machine that is no node changes nothing', async () => {
   expect(await room.sh('other', 'curl -s "http://10.11.0.1/stage?stage=up"')).toContain('is not a node');
   expect(configured()).toEqual(['10.11.0.103', '10.11.0.104']);
+});
+
+it("a stranger that has got a node's address gets nothing of that node, by TCP or UDP", async () => {
+  room.ip('n1', 'addr flush dev eth0');
+  room.ip('other', 'addr flush dev eth0');
+  room.ip('other', 'addr add 10.11.0.103/24 dev eth0');
+  expect(await room.nfs('other', 'nfs-cat URL/etc/note')).not.toContain('written by n1');
+  expect(await room.sh('other', 'curl -s http://10.11.0.1/boot/n1/overlay.tar')).toContain('another MAC address');
+  expect(await room.sh('other', nullCallByUdp)).toContain('unavailable');
+  expect(room.logged('node.address-taken')).toMatchObject([{ node: 'n1', address: '10.11.0.103' }]);
+
+  room.ip('other', 'addr flush dev eth0');
+  room.ip('n1', 'addr add 10.11.0.103/24 dev eth0');
+  expect(await room.sh('n1', nullCallByUdp)).toContain('answered');
+  expect(await room.nfs('n1', 'nfs-cat URL/etc/note')).toMatch(/^written by n1\n/);
 });

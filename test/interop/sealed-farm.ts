@@ -28,7 +28,13 @@ export class SealedFarm {
   events: Line[] = [];
   version = '';
   private readonly spaces = [this.space];
+  private readonly networkKeys: string;
   private server: ChildProcess | undefined;
+
+  /** `networkKeys` are further keys of the network in farm.yaml. */
+  constructor(networkKeys = 'dhcp: full') {
+    this.networkKeys = networkKeys;
+  }
 
   /** Creates the farm with this farm.yaml, less its network. */
   async create(config: string): Promise<void> {
@@ -45,7 +51,8 @@ export class SealedFarm {
 
   configure(config: string): void {
     const next = join(this.directory, 'next.yaml');
-    writeFileSync(next, `name: lab\nnetworks: { main: { interface: eth1, address: ${serverAddress}/24 } }\n${config}`);
+    const network = `{ interface: eth1, address: ${serverAddress}/24, ${this.networkKeys} }`;
+    writeFileSync(next, `name: lab\nnetworks: { main: ${network} }\n${config}`);
     renameSync(next, join(this.directory, 'farm.yaml'));
   }
 

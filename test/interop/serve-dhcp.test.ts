@@ -421,7 +421,7 @@ describe.skipIf(lacking !== undefined)(`DHCP in farm serve${lacking === undefine
     ]);
     ip('-n', spaces.a, 'addr', 'del', '10.11.0.150/24', 'dev', 'eth0');
     expect(why(directory, macs.a, '--arch', 'efi-x64')).toMatch(
-      /^It is n1\.\n[\s\S]*address +none from farm: the other server has to give it 10.11.0.150[\s\S]*snponly/,
+      /^It is n1\.\n[\s\S]*address +none from farm: the other server gives it one, which becomes nodes.n1.ip[\s\S]*snponly/,
     );
     expect(why(directory, macs.a)).not.toContain('without end');
   });

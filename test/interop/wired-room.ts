@@ -95,7 +95,7 @@ export class WiredRoom {
   }
 
   /** Runs a libnfs program. `URL/PATH` in `words` stands for that path on the server. */
-  nfs(pc: Pc, words: string, uid = 0): Promise<string> {
+  nfs(pc: Host, words: string, uid = 0): Promise<string> {
     const options = `nfsport=2049&mountport=2049&version=3&autoreconnect=0&uid=${uid}&gid=${uid}`;
     return this.sh(pc, words.replace(/URL(\S+)/, `'nfs://10.11.0.1$1?${options}'`));
   }

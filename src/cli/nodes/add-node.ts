@@ -5,7 +5,7 @@ import { Command } from 'commander';
 import { type Ipv4, mac, parseMac } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
 import { shortMacWarnings } from '../../farm/config/assumptions.ts';
-import { identityFromMacs } from '../../farm/config/farm.ts';
+import { identityFromMacs, type Node } from '../../farm/config/farm.ts';
 import { addNodes } from '../../farm/edit/add-nodes.ts';
 import type { NewNode } from '../../farm/edit/node-allocator.ts';
 import { operatingSystem } from '../../farm/machines/boot-tracker.ts';
@@ -68,13 +68,16 @@ export function addNodeCommand(): Command {
       const directory = farmDirectory(command);
       const edited = await addNodes(directory, newNodes(macs, options), options.dryRun === true);
       if (options.dryRun === true) printDryRun(edited);
-      else printAdded(directory, edited);
+      else {
+        printAdded(directory, edited);
+        if (options.ip === undefined) notePlaceholders(edited.added);
+      }
       printWarnings(shortMacWarnings(macs.flatMap((text) => text.split(','))));
     });
 }
 
-/** A boot ROM retries DHCP for tens of seconds and gets its address on the next attempt. */
-const pollIntervalMs = 500;
+/** A boot ROM that another DHCP server has answered waits only a few seconds for farm's offer. */
+const pollIntervalMs = 250;
 
 async function discover(
   directory: string,
@@ -99,16 +102,27 @@ async function discover(
   process.stderr.write(
     'if a machine boots from the network and does not appear here, press Ctrl-C and run: farm doctor\n',
   );
-  for (let left = count; left > 0; ) {
+  const added: Node[] = [];
+  while (added.length < count) {
     const found = (await unknownMachines(directory))
       .filter(({ lastSeen, detail }) => lastSeen >= since && detail !== operatingSystem)
-      .slice(-left);
+      .slice(added.length - count);
     // `unknown` is newest first; reverse it to get power-on order.
-    for (const { mac: nic } of [...found].reverse())
-      printAdded(directory, await addNodes(directory, newNodes([nic], options)));
-    left -= found.length;
-    if (left > 0) await setTimeout(pollIntervalMs);
+    for (const { mac: nic } of [...found].reverse()) {
+      const edited = await addNodes(directory, newNodes([nic], options));
+      printAdded(directory, edited);
+      added.push(...edited.added);
+    }
+    if (added.length < count) await setTimeout(pollIntervalMs);
   }
+  notePlaceholders(added);
+}
+
+function notePlaceholders(added: readonly Node[]): void {
+  if (!added.some(({ network, mac: nic }) => network.checksMacs && nic !== undefined)) return;
+  process.stderr.write(
+    'note: the other DHCP server chooses the real addresses; each replaces the one above when its node boots\n',
+  );
 }
 
 async function unknownMachines(directory: string) {

@@ -67,6 +67,8 @@ export interface Network {
   /** The keys of farm.yaml from which `router` and `nameServers` come. */
   readonly origins: { readonly router: string; readonly nameServers: string };
   readonly dhcp: DhcpMode;
+  /** True if another server assigns the addresses, and farm finds its nodes by their MAC addresses. */
+  readonly checksMacs: boolean;
   /** Dynamic lease duration; `Infinity` if leases never expire. */
   readonly leaseSeconds: number;
   readonly unknown: UnknownPolicy;

@@ -156,6 +156,7 @@ const networkSchema = z.strictObject({
   lease_time: durationSchema.optional(),
   unknown: unknownSchema.optional(),
   dhcp: z.enum(['full', 'proxy', 'off']).default('full'),
+  check_mac: z.boolean().default(true),
   options: optionsSchema,
 });
 

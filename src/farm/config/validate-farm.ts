@@ -168,6 +168,8 @@ function networkOf(
     nameServers: text.name_servers,
     origins: { router: 'router', nameServers: 'name_servers' },
     dhcp: text.dhcp,
+    // Behind a relay, the server sees only the router's MAC address.
+    checksMacs: text.check_mac && text.dhcp !== 'full' && text.via === undefined,
     leaseSeconds: text.lease_time ?? farm.lease_time,
     unknown: text.unknown === undefined ? unknown : policyOf(name, text.unknown, profiles),
     options: text.options,

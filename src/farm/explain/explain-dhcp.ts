@@ -186,6 +186,8 @@ function addressSteps(
       : [address(`none: ${detail}`)];
   }
   if (event === 'dhcp.proxy-offer') {
+    if (node?.mac !== undefined && network?.checksMacs === true)
+      return [address(`none from farm: the other server gives it one, which becomes nodes.${node.name}.ip`)];
     const own = node?.network === network ? `it ${host.address}, nodes.${node.name}.ip` : 'it one';
     return [address(`none from farm: the other server has to give ${own}`)];
   }

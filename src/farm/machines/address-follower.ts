@@ -1,11 +1,18 @@
-// With `dhcp: proxy`, another server assigns the addresses by which farm knows its nodes. This compares a client's MAC
-// address with farm.yaml before it is served, and corrects `ip` there when a node boots with another address.
+// farm knows its nodes by their IP addresses. With `dhcp: proxy` or `off`, another server assigns those, and may give a
+// node a new address, or a node's address to a stranger. On such a network, this file compares a client's MAC address
+// with farm.yaml before the client is served:
+//
+// - A node that boots with another address has its `ip` corrected in farm.yaml.
+// - A stranger that has a node's address is not served as that node.
+//
+// Anybody can send with a node's MAC address. A trust policy that does not trust addresses therefore lets a MAC address
+// choose only public boot files, and calls `move` itself once it has admitted the machine.
 
 import type { Ipv4, Mac } from '../../base/addresses.ts';
 import type { Clock } from '../../base/clock.ts';
 import { errorMessage } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
-import type { Node } from '../config/farm.ts';
+import { macsOf, type Node } from '../config/farm.ts';
 import { trustOf } from '../config/trust.ts';
 import { moveAddresses } from '../edit/move-addresses.ts';
 import { CoalescingRunner } from '../published/coalescing-runner.ts';
@@ -17,10 +24,16 @@ const retryDelayMs = 10_000;
 
 export interface AddressFollowerOptions {
   readonly live: Pick<LiveFarm, 'directory' | 'published' | 'readNow'>;
-  readonly sessions: Pick<BootSessions, 'isRunning' | 'requiresSignature'>;
+  readonly sessions: Pick<BootSessions, 'hasReportedSince' | 'isRunning' | 'requiresSignature' | 'seesDhcpOf'>;
   readonly neighbourMac: (address: Ipv4, nic: string) => Mac | undefined;
   readonly log: Log;
   readonly clock: Clock;
+}
+
+interface Refusal {
+  readonly address: Ipv4;
+  readonly reason: string;
+  readonly at: number;
 }
 
 export class AddressFollower {
@@ -28,48 +41,85 @@ export class AddressFollower {
   /** New addresses by node name, until they are written. */
   private readonly wanted = new Map<string, Ipv4>();
   private readonly writes = new CoalescingRunner(() => this.write());
-  private readonly refused = new Map<string, { readonly address: Ipv4; readonly at: number }>();
+  private readonly refusals = new Map<string, Refusal>();
+  /** The last unknown MAC address that was seen at each node's IP address, by node name. */
+  private readonly strangers = new Map<string, { readonly mac: Mac; readonly since: number }>();
 
   constructor(options: AddressFollowerOptions) {
     this.options = options;
   }
 
-  /** Resolves when a move is published. False if the client is one node and would be served as another. Never rejects. */
+  /**
+   * Resolves to false if the client would be served as a node that it is not. Otherwise it resolves when the client's
+   * move, if any, is published. Never rejects.
+   */
   async admits(client: Ipv4): Promise<boolean> {
-    const node = this.misplacedNode(client);
-    if (node === undefined) return true;
-    if (this.mayMove(node, client)) {
-      this.wanted.set(node.name, client);
+    const { live } = this.options;
+    if (!trustOf(live.published.farm).trustsAddresses) return true;
+    const node = this.nodeAt(client);
+    if (node !== undefined && node.address !== client && this.mayMove(node, client)) await this.move(node, client);
+    const owner = live.published.byAddress.get(client);
+    return owner === undefined || owner.name === node?.name;
+  }
+
+  /**
+   * Returns the address under which the client's boot files are looked up: the `ip` of its node, even if that cannot be
+   * corrected yet. Returns undefined for a stranger that has a node's address.
+   */
+  async bootAddress(client: Ipv4): Promise<Ipv4 | undefined> {
+    await this.admits(client);
+    return this.nodeAt(client)?.address ?? (this.options.live.published.byAddress.has(client) ? undefined : client);
+  }
+
+  /** Returns the node that sends from `client`, by its MAC address where another server assigns the addresses. */
+  nodeAt(client: Ipv4): Node | undefined {
+    const { live, neighbourMac } = this.options;
+    const { byAddress, byMac, networkOf } = live.published;
+    const owner = byAddress.get(client);
+    const network = networkOf(client);
+    const mac = network?.checksMacs === true ? neighbourMac(client, network.link.interface) : undefined;
+    if (mac === undefined) return owner;
+    const node = byMac.get(mac);
+    if (node !== undefined && node.network.name === network?.name) return node;
+    return owner === undefined || this.isStranger(mac, owner) ? undefined : owner;
+  }
+
+  /** Gives a node this address in farm.yaml, and waits until that is published. Returns the reason if it fails. */
+  async move(node: Node, address: Ipv4): Promise<string | undefined> {
+    if (!this.wasJustRefused(node, address)) {
+      this.wanted.set(node.name, address);
       this.writes.schedule();
       await this.writes.done;
     }
-    const owner = this.options.live.published.byAddress.get(client);
-    return owner === undefined || owner.name === node.name;
+    if (this.options.live.published.byAddress.get(address)?.name === node.name) return undefined;
+    return this.refusals.get(node.name)?.reason ?? 'the server has not loaded the changed farm.yaml';
   }
 
   close(): Promise<void> {
     return this.writes.done;
   }
 
-  /** Returns the node that sends from `client`, if farm.yaml has another address for it. */
-  private misplacedNode(client: Ipv4): Node | undefined {
-    const { live, neighbourMac } = this.options;
-    const network = live.published.networkOf(client);
-    if (network?.dhcp !== 'proxy' || network.link.kind !== 'direct') return undefined;
-    // Anybody can send with a node's MAC address.
-    if (!trustOf(live.published.farm).trustsAddresses) return undefined;
-    const mac = neighbourMac(client, network.link.interface);
-    const node = mac === undefined ? undefined : live.published.byMac.get(mac);
-    return node?.network.name === network.name && node.address !== client ? node : undefined;
+  /** Returns true unless the machine with this unknown MAC address may be `owner`, whose IP address it has. */
+  private isStranger(mac: Mac, owner: Node): boolean {
+    const { sessions, log, clock } = this.options;
+    if (owner.mac === undefined) return false;
+    const last = this.strangers.get(owner.name);
+    // Linux answers ARP on all its NICs, also on those that farm.yaml does not list. A signed report shows that the
+    // node itself is behind this MAC address.
+    if (last?.mac === mac) return !(sessions.isRunning(owner) && sessions.hasReportedSince(owner, last.since));
+    this.strangers.set(owner.name, { mac, since: clock.now() });
+    const hint = `if that machine is ${owner.name}, run: farm node set ${owner.name} 'mac=[${[...macsOf(owner), mac].join(',')}]'`;
+    log('warn', 'node.address-taken', { node: owner.name, address: owner.address, mac, hint });
+    return true;
   }
 
   private mayMove(node: Node, address: Ipv4): boolean {
-    const { live, sessions, clock } = this.options;
-    const last = this.refused.get(node.name);
-    if (last?.address === address && Math.abs(clock.now() - last.at) < retryDelayMs) return false;
+    const { live, sessions } = this.options;
+    if (this.wasJustRefused(node, address)) return false;
     const owner = live.published.byAddress.get(address);
-    // A move would cut a running node off from its root, and free its locks.
-    if (sessions.requiresSignature(node)) {
+    // A move would cut a running node off from its root, and free its locks. A server that does not see the node's DHCP
+    // requests knows only from its silence that the last boot is over.
+    if (sessions.seesDhcpOf(node) ? sessions.requiresSignature(node) : sessions.isRunning(node)) {
       if (owner !== undefined) this.refuse(node.name, address, 'it has not booted from the network with this address');
       return false;
     }
@@ -78,24 +128,31 @@ export class AddressFollower {
     return false;
   }
 
+  private wasJustRefused({ name }: Node, address: Ipv4): boolean {
+    const last = this.refusals.get(name);
+    return last?.address === address && Math.abs(this.options.clock.now() - last.at) < retryDelayMs;
+  }
+
   private async write(): Promise<void> {
     const { live } = this.options;
     const batch = new Map(this.wanted);
     this.wanted.clear();
     const isPublished = [...batch].every(([name, address]) => live.published.byAddress.get(address)?.name === name);
     if (isPublished) return;
-    if (!(await this.move(batch)) && batch.size > 1) {
+    if (!(await this.writeBatch(batch)) && batch.size > 1) {
       // Retry each node alone, so that an unusable address does not hold up the others.
-      for (const entry of batch) await this.move(new Map([entry]));
+      for (const entry of batch) await this.writeBatch(new Map([entry]));
     }
     await live.readNow();
   }
 
-  private async move(batch: ReadonlyMap<string, Ipv4>): Promise<boolean> {
+  private async writeBatch(batch: ReadonlyMap<string, Ipv4>): Promise<boolean> {
     const { live, log } = this.options;
     try {
-      for (const { node, from, to } of await moveAddresses(live.directory, batch))
+      for (const { node, from, to } of await moveAddresses(live.directory, batch)) {
+        this.refusals.delete(node);
         log('info', 'node.readdressed', { node, from, to });
+      }
       return true;
     } catch (error) {
       if (batch.size === 1) for (const [node, address] of batch) this.refuse(node, address, errorMessage(error));
@@ -104,7 +161,7 @@ export class AddressFollower {
   }
 
   private refuse(node: string, address: Ipv4, reason: string): void {
-    this.refused.set(node, { address, at: this.options.clock.now() });
+    this.refusals.set(node, { address, reason, at: this.options.clock.now() });
     this.options.log('warn', 'node.not-readdressed', { node, address, reason });
   }
 }

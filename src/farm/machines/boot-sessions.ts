@@ -107,6 +107,11 @@ export class BootSessions {
     );
   }
 
+  /** Returns true if the node has sent a signed report after this time. */
+  hasReportedSince({ name }: Node, time: number): boolean {
+    return (this.signedAt.get(name) ?? -Infinity) > time;
+  }
+
   /** Returns the nonce that the node's next report has to sign. */
   nonce({ name }: Node): string {
     const nonce = this.nonces.get(name) ?? randomBytes(16).toString('hex');

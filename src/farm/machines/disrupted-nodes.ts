@@ -5,7 +5,7 @@ import type { Farm, Node } from '../config/farm.ts';
 import { foldNames } from '../config/host-range.ts';
 import type { FollowedFarm } from '../published/live.ts';
 import { type Disruption, disruptionFinder } from './disruptions.ts';
-import { isSilent, type SeenMachine } from './observed.ts';
+import { hasBooted, isSilent, type SeenMachine } from './observed.ts';
 import { disruptionCheck, type Problem } from './status-response.ts';
 
 interface Entry extends Disruption {
@@ -42,6 +42,8 @@ export class DisruptedNodes {
   /** The server knows only one thing of an earlier farm.yaml: the addresses with which the machines have booted. */
   private readdressedWhileStopped(): readonly Node[] {
     return this.farm.nodes.flatMap((node) => {
+      // On such a network, the server itself changes the address of a node that is off, when another node has got it.
+      if (node.network.checksMacs) return [];
       const machine = this.machineOf(node);
       if (!hasBooted(machine) || this.clock.now() - machine.lastSeen > maxDowntimeMs) return [];
       const { address = node.address } = machine;
@@ -95,10 +97,6 @@ export class DisruptedNodes {
       return { check: disruptionCheck, reason: `${foldNames(names)}: ${reason}`, hint };
     });
   }
-}
-
-function hasBooted(machine: SeenMachine | undefined): machine is SeenMachine {
-  return machine?.stage === 'root' || machine?.stage === 'agent' || machine?.stage === 'up';
 }
 
 function reasonOf({ cause, effect }: Disruption): string {

@@ -138,3 +138,8 @@ function rank(stage: BootStage): number {
 export function isSilent(machine: SeenMachine, now: number): boolean {
   return (machine.stage === 'agent' || machine.stage === 'up') && now - machine.lastSeen > 3 * reportIntervalMs;
 }
+
+/** Returns true if the machine has got its root in its latest boot. */
+export function hasBooted(machine: SeenMachine | undefined): machine is SeenMachine {
+  return machine?.stage === 'root' || machine?.stage === 'agent' || machine?.stage === 'up';
+}

@@ -1,4 +1,4 @@
-// Decides whether a machine that asks for a tunnel is the node whose address it has.
+// Decides whether a machine that asks for a tunnel is the node that it claims to be.
 
 export interface TunnelRequest {
   readonly node: string;

@@ -81,8 +81,11 @@ export class Sealing implements NodeGate {
     return this.tunnels?.isAlive(node) === true;
   }
 
-  noteDhcp({ host, client }: DhcpExchange): void {
-    if (host?.name !== undefined && isInitramfs(client)) this.tunnels?.noteInitramfsDhcp(host.name);
+  noteDhcp({ host, mac, client }: DhcpExchange): void {
+    if (!isInitramfs(client)) return;
+    // With `dhcp: proxy`, this request is for the other server, and names no node.
+    const node = host?.name ?? (mac && this.options.live.published.byMac.get(mac)?.name);
+    if (node !== undefined) this.tunnels?.noteInitramfsDhcp(node);
   }
 
   logins(): Logins | undefined {

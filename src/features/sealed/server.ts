@@ -16,10 +16,11 @@ import type { TunnelService } from './tunnel-service.ts';
 export const server: FeatureServer = { open };
 
 function open(context: ServerContext): FeatureService {
-  const { live, only, bootTracker, passwords, nodeServices, log, clock } = context;
+  const { live, only, bootTracker, follower, passwords, nodeServices, log, clock } = context;
   const sealing = new Sealing({
     live,
     servesDhcp: only.includes('dhcp'),
+    moveNode: (node, address) => follower.move(node, address),
     applyLogins: (logins) => nodeServices.setLogins(logins),
     isInUse: () => bootTracker.status().nodes.some((node) => usesItsRoot(node, clock.now())),
     services: nodeServices,
@@ -41,8 +42,9 @@ function open(context: ServerContext): FeatureService {
     async route(request, next) {
       const { path, client, isTunneled } = request;
       if (client === undefined) return path === enrollPath ? onEnroll(request, live, sealing.tunnels) : next();
-      const node = isTunneled === true ? undefined : live.published.byAddress.get(client);
-      return (node && (await sealing.tunnels?.answer(request, node))) ?? next();
+      const { tunnels } = sealing;
+      const node = isTunneled === true || tunnels === undefined ? undefined : follower.nodeAt(client);
+      return (node && (await tunnels?.answer(request, node, client))) ?? next();
     },
   };
 }

@@ -1,6 +1,7 @@
 // Admits nodes to the tunnels of a sealed farm. These are the only requests that a node sends outside its tunnel.
 
 import { createHash, randomBytes } from 'node:crypto';
+import type { Ipv4 } from '../../base/addresses.ts';
 import type { Clock } from '../../base/clock.ts';
 import { errorMessage } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
@@ -25,6 +26,8 @@ const periodMs = 60_000;
 export interface TunnelServiceOptions {
   readonly live: LiveFarm;
   readonly servesDhcp: boolean;
+  /** Gives a node the address that another DHCP server has assigned. Returns the reason if that fails. */
+  readonly moveNode: (node: Node, address: Ipv4) => Promise<string | undefined>;
   readonly applyLogins: (logins: Logins) => Promise<void>;
   readonly log: Log;
   readonly clock: Clock;
@@ -90,8 +93,11 @@ export class TunnelService {
     };
   }
 
-  /** Returns undefined for other paths. Refusals have status 200, since busybox wget shows the body of no error. */
-  async answer({ path, query, body }: HttpRequest, node: Node): Promise<HttpResponse | undefined> {
+  /**
+   * Answers a machine at `address` that claims to be `node`. Returns undefined for other paths. Refusals have status
+   * 200, since busybox wget shows the body of no error.
+   */
+  async answer({ path, query, body }: HttpRequest, node: Node, address: Ipv4): Promise<HttpResponse | undefined> {
     switch (path) {
       case '/boot-key':
         return { kind: 'text', text: `sealed ${this.nonce(node, this.options.clock.now())}\n` };
@@ -101,7 +107,7 @@ export class TunnelService {
       case '/tunnel': {
         const [, key, quote] = /^([0-9a-f]{64})(?: (\S{1,4000}))?\s*$/.exec(body?.toString() ?? '') ?? [];
         if (key === undefined) return { kind: 'error', status: 400, message: 'POST a key of 64 hex digits' };
-        const refusal = await this.register(node, key, quote, query);
+        const refusal = await this.register(node, address, key, quote, query);
         if (refusal === undefined) return { kind: 'text', text: 'registered\n' };
         this.noteRefusal(node, refusal);
         return { kind: 'text', text: `refused: ${[refusal.reason, refusal.hint ?? []].flat().join('; ')}\n` };
@@ -113,12 +119,13 @@ export class TunnelService {
 
   private async register(
     node: Node,
+    address: Ipv4,
     key: string,
     quote: string | undefined,
     query: HttpRequest['query'],
   ): Promise<Refusal | undefined> {
     const { servesDhcp, clock, log } = this.options;
-    const { name, address } = node;
+    const { name } = node;
     const { tpm: enrolled, tunnel: last } = this.seal.recordOf(name);
     const quotedBy = quote === undefined ? undefined : this.signerOf(quote, node, key);
     if (quote !== undefined && quotedBy === undefined) return { reason: "the TPM's quote is invalid or too old" };
@@ -130,6 +137,8 @@ export class TunnelService {
     // NFS must have dropped the last boot's logins before the new key can reach it.
     if (!isTaken && this.seal.keyOf(name) === last?.key) await this.seal.logOutAll(name);
     if (isTaken || this.seal.keyOf(name) !== last?.key) return { reason: `${name} is running on another machine` };
+    const refusal = address === node.address ? undefined : await this.readdress(node, address);
+    if (refusal !== undefined) return refusal;
     if (this.isInUse(key)) return { reason: 'this key is in use' };
     this.dhcpAt.delete(name);
     this.refusals.delete(name);
@@ -137,6 +146,32 @@ export class TunnelService {
     await Promise.all([this.seal.beginBoot(name, tunnel, admission.tpm), this.tunnels.update()]);
     log('info', 'sealed.boot', { node: name, attested: admission.tpm !== null, enrolled: enrolled === undefined });
     return undefined;
+  }
+
+  /**
+   * Gives an admitted machine's node the address that the machine has. That ends the node's last tunnel, and that of a
+   * node which had this address, so a MAC address alone must not cause it.
+   */
+  private async readdress(node: Node, address: Ipv4): Promise<Refusal | undefined> {
+    const { live, moveNode } = this.options;
+    const owner = live.published.byAddress.get(address);
+    const ownersKey = owner === undefined || owner.name === node.name ? undefined : this.seal.keyOf(owner.name);
+    if (owner !== undefined && ownersKey !== undefined && !(await this.tunnels.diesSoon(ownersKey))) {
+      return {
+        reason: `${owner.name} is running with this machine's address, ${address}`,
+        hint: `the other DHCP server has given out that address twice; run: farm power restart ${owner.name}`,
+      };
+    }
+    const lastKey = this.seal.keyOf(node.name);
+    const failure = await moveNode(node, address);
+    if (failure !== undefined) {
+      return {
+        reason: `its new address ${address} cannot be written to farm.yaml: ${failure}`,
+        hint: 'run: farm doctor',
+      };
+    }
+    const key = this.seal.keyOf(node.name);
+    return key === undefined || key === lastKey ? undefined : { reason: `${node.name} is running on another machine` };
   }
 
   /** Keys are public, and WireGuard knows a peer by its key alone. */

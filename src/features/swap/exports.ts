@@ -14,6 +14,7 @@ import { isInstalled } from '../../base/processes.ts';
 import type { Service } from '../../base/service.ts';
 import { nbdPort } from '../../cluster/messages/swap.ts';
 import { stateDirectory, swapDirectory } from '../../farm/config/directory.ts';
+import type { AddressFollower } from '../../farm/machines/address-follower.ts';
 import type { FollowedFarm } from '../../farm/published/live.ts';
 import exportProgram from './export.pl' with { type: 'text' };
 import { keptName, type SwapFile, SwapFiles } from './files.ts';
@@ -24,9 +25,12 @@ const firstUnprivilegedPort = 1024;
 /** This takes the place of NBD's greeting of 18 bytes. After a connection that merely closes, the node tries again. */
 const goneGreeting = 'the pages are gone';
 
+type Follower = Pick<AddressFollower, 'admits'>;
+
 export class SwapExports implements Service {
   readonly name = 'swap';
   private readonly live: FollowedFarm;
+  private readonly follower: Follower;
   private readonly addresses: readonly Ipv4[];
   private readonly log: Log;
   private readonly files: SwapFiles;
@@ -39,7 +43,8 @@ export class SwapExports implements Service {
   private readonly refusals = new Map<string, string>();
   private isClosed = false;
 
-  constructor(live: FollowedFarm, addresses: readonly Ipv4[], log: Log) {
+  constructor(live: FollowedFarm, follower: Follower, addresses: readonly Ipv4[], log: Log) {
+    this.follower = follower;
     this.live = live;
     this.addresses = addresses;
     this.log = log;
@@ -76,18 +81,19 @@ export class SwapExports implements Service {
       this.listeners = [];
     } else if (this.listeners.length === 0) {
       this.listeners = this.addresses.map((address) =>
-        createServer({ pauseOnConnect: true }, (socket) => this.accept(socket))
+        createServer({ pauseOnConnect: true }, (socket) => void this.accept(socket))
           .on('error', (error) => this.log('warn', 'swap.failed', { at: address, reason: errorMessage(error) }))
           .listen(nbdPort, address),
       );
     }
   }
 
-  private accept(socket: Socket): void {
+  private async accept(socket: Socket): Promise<void> {
     socket.on('error', () => socket.destroy());
     const address = parseIpv4(socket.remoteAddress ?? '');
-    const node = address === undefined ? undefined : this.live.published.byAddress.get(address)?.name;
-    if (address === undefined || node === undefined || this.waitingNodes.has(address)) return void socket.destroy();
+    if (address === undefined || !(await this.follower.admits(address)) || this.isClosed) return void socket.destroy();
+    const node = this.live.published.byAddress.get(address)?.name;
+    if (node === undefined || this.waitingNodes.has(address)) return void socket.destroy();
     this.waitingNodes.add(address);
     const wantsKept = (socket.remotePort ?? firstUnprivilegedPort) < firstUnprivilegedPort;
     this.queue = this.queue

@@ -3,7 +3,8 @@ import type { FeatureServer } from '../../server/feature-server.ts';
 import { SwapExports } from './exports.ts';
 
 export const server: FeatureServer = {
-  open: ({ live, only, log }) => ({
-    startForNodes: async (addresses) => (only.includes('nfs') ? new SwapExports(live, addresses, log) : undefined),
+  open: ({ live, only, follower, log }) => ({
+    startForNodes: async (addresses) =>
+      only.includes('nfs') ? new SwapExports(live, follower, addresses, log) : undefined,
   }),
 };

@@ -39,15 +39,24 @@ nodes:
   const arp = new Map<string, number>();
   const events: string[] = [];
   const isRunning = ({ name }: { readonly name: string }) => running.includes(name);
+  const reporting = new Set<string>();
   const follower = new AddressFollower({
     live,
-    sessions: { isRunning, requiresSignature: isRunning },
+    sessions: {
+      isRunning,
+      // Without farm's DHCP, nothing ends the need for a signature but a new boot key.
+      requiresSignature: (node) => dhcp === 'off' || isRunning(node),
+      seesDhcpOf: () => dhcp !== 'off',
+      hasReportedSince: ({ name }) => reporting.has(name),
+    },
     neighbourMac: (address) => mac(`52:54:00:00:00:0${arp.get(address)}`),
     log: (_level, event) => void events.push(event),
     clock: { now: () => 0 },
   });
   return {
     events,
+    reporting,
+    follower,
     addresses: () => live.published.farm.nodes.map(({ address }) => address),
     /** The node with this number sends a request from `address`. */
     asks: (node: number, address: string) => {
@@ -83,12 +92,44 @@ it('an unusable address does not hold up a node that boots at the same time', as
   expect(events).toEqual(['node.not-readdressed', 'node.readdressed']);
 });
 
+it('with dhcp: off, a node is followed once it has been silent', async () => {
+  const { asks, addresses } = room(['n2'], 'off');
+  await asks(1, '10.11.0.51');
+  await asks(2, '10.11.0.52');
+  expect(addresses()).toEqual(['10.11.0.51', '10.11.0.12']);
+});
+
 it.each([
   ['full', false],
-  ['off', false],
+  ['proxy, check_mac: false', false],
   ['proxy', true],
-])('with dhcp: %s and sealed: %s, farm.yaml stays as it is', async (dhcp, sealed) => {
+])('with dhcp: %s and sealed: %s, a MAC address changes nothing in farm.yaml', async (dhcp, sealed) => {
   const { asks, addresses } = room([], dhcp, sealed);
   expect(await asks(1, '10.11.0.50')).toBe(true);
   expect(addresses()).toEqual(unchanged);
+});
+
+it('a node that cannot be moved still gets its own boot files', async () => {
+  const { asks, follower } = room(['n2']);
+  await asks(1, '10.11.0.12');
+  expect(await follower.bootAddress(ipv4('10.11.0.12'))).toBe('10.11.0.11');
+});
+
+it.each(['proxy', 'off'])("with dhcp: %s, a stranger at a node's address is refused with one warning", async (dhcp) => {
+  const { asks, events, follower } = room([], dhcp);
+  expect([await asks(9, '10.11.0.11'), await asks(9, '10.11.0.11')]).toEqual([false, false]);
+  expect(await follower.bootAddress(ipv4('10.11.0.11'))).toBeUndefined();
+  expect(events).toEqual(['node.address-taken']);
+  expect(await asks(1, '10.11.0.11')).toBe(true);
+});
+
+it.each(['full', 'proxy, check_mac: false'])('with dhcp: %s, the address alone counts', async (dhcp) => {
+  expect(await room([], dhcp).asks(9, '10.11.0.11')).toBe(true);
+});
+
+it("a running node's other NIC is admitted after the node's next signed report", async () => {
+  const { asks, reporting } = room(['n1']);
+  expect([await asks(9, '10.11.0.11'), await asks(9, '10.11.0.11')]).toEqual([false, false]);
+  reporting.add('n1');
+  expect(await asks(9, '10.11.0.11')).toBe(true);
 });

@@ -53,3 +53,8 @@ it('farm status shows the boot of the last seen NIC, and no NIC of a node as unk
   expect([nodes[0]?.stage, nodes[0]?.bootedAt, nodes[0]?.mac, unknown]).toEqual(['dhcp', 7, first, []]);
   expect(farmStatus(farm, [booted(second, 7, ipv4('10.11.0.99'))], noAgentReports, true, 10).unknown).toEqual([]);
 });
+
+it("stays the same when another DHCP server changes the node's address", () => {
+  const followed = { ...n1, address: ipv4('10.11.0.150'), network: { ...n1.network, checksMacs: true } };
+  expect(new LastNics([booted(first, 2), booted(second, 5)]).inUse(followed)).toBe(second);
+});

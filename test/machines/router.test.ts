@@ -1,0 +1,44 @@
+// A sealed farm behind the lab's router, with nothing set on that router. test/long/one-nic.test.ts goes on from here.
+import { once } from 'node:events';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { mac } from '../../src/base/addresses.ts';
+import { loadFarm } from '../../src/farm/config/config.ts';
+import type { Lab } from '../../src/lab/lab.ts';
+import { routerLeases } from '../../src/lab/lab-files.ts';
+import { command, farm, labOf, makeFarm, waitForNodes } from '../support/farm-under-test.ts';
+import { connectInternet, upstreamDns, webSite, webSiteUrl } from '../support/lab-internet.ts';
+
+const pc = { name: 'n1', mac: mac('52:54:00:fa:00:01'), firmware: 'uefi' } as const;
+
+let directory: string;
+let lab: Lab;
+
+beforeAll(async () => {
+  directory = makeFarm('router-test');
+  const config = join(directory, 'farm.yaml');
+  const text = readFileSync(config, 'utf8').replace(/^ {4}range: .*\n/m, '$&    dhcp: proxy\n');
+  writeFileSync(config, `sealed: true\n${text}`);
+  lab = await labOf(directory, { machines: [pc], powerOn: false, router: [upstreamDns] });
+  await connectInternet(lab);
+});
+afterAll(() => lab?.down());
+
+it('a UEFI PC that add-node discovers boots at its first attempt, with the address that the router gave it', async () => {
+  const discover = lab.spawn(process.execPath, [command, '-C', directory, 'add-node', '--discover', '1'], 'pipe');
+  await once(discover.stderr!, 'data');
+  await lab.power(pc.name, 'on');
+  expect(await once(discover, 'exit')).toEqual([0, null]);
+  await waitForNodes(directory, [pc.name], ({ stage }) => stage === 'up', 400);
+  expect(readFileSync(lab.consoleLog(pc.name), 'latin1')).not.toMatch(/PXE-E\d\d/);
+  const [, , leased] = readFileSync(routerLeases(lab.directory), 'utf8').split(' ');
+  expect(loadFarm(directory).nodes.map(({ address }) => address)).toEqual([leased]);
+});
+
+it("it resolves names by the router's DNS, and reaches the internet", () => {
+  const fetch = `/usr/lib/apt/apt-helper -qq download-file ${webSiteUrl} /run/page && cat /run/page`;
+  const said = farm(directory, 'ssh', pc.name, '--', `getent hosts router; ${fetch}`);
+  expect(said).toMatch(/10\.11\.0\.254 +router\.lan/);
+  expect(said).toContain(webSite.text);
+});
