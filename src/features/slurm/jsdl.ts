@@ -1,8 +1,8 @@
 // Translates JSDL 1.0 (OGF GFD.136) into sbatch(1) arguments. Pure. Unsupported elements are rejected, since JSDL
 // forbids partial fulfilment.
 import { FarmError } from '../../base/errors.ts';
+import { type Element, readXml } from '../../base/files/xml.ts';
 import { shellWord } from './slurm-commands.ts';
-import { type Element, readXml } from './xml.ts';
 
 /** One element's contribution to the sbatch command. */
 interface Part {
@@ -149,7 +149,11 @@ const definition = byChildren({
 
 /** Returns the arguments of sbatch for the text of `file`. Throws `jsdl.syntax`, `jsdl.invalid`. */
 export function sbatchArguments(text: string, file: string): readonly string[] {
-  const root = readXml(text, file);
+  const root = readXml(
+    text,
+    (line, why) =>
+      new FarmError('jsdl.syntax', `${file}:${line}: ${why}`, 'the file has to be XML in UTF-8, without a DOCTYPE'),
+  );
   try {
     if (root.name !== 'JobDefinition')
       throw new ElementError(root, 'is not a job description, which starts with <JobDefinition>');

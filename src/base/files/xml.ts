@@ -1,5 +1,5 @@
 // A minimal XML 1.0 parser for elements, attributes and text. Drops namespace prefixes and rejects a DOCTYPE. Pure.
-import { FarmError } from '../../base/errors.ts';
+import type { FarmError } from '../errors.ts';
 
 export interface Element {
   /** The name without its prefix. */
@@ -23,13 +23,14 @@ const entities: ReadonlyMap<string, string> = new Map(
 const tokenPattern =
   /<!--[\s\S]*?-->|<\?[\s\S]*?\?>|<!\[CDATA\[(?<data>[\s\S]*?)\]\]>|<\/(?<closed>[\w:.-]+)\s*>|<(?<tag>[\w:.-]+)(?<attributes>(?:\s+[\w:.-]+\s*=\s*(?:"[^"<]*"|'[^'<]*'))*)\s*(?<empty>\/)?>|(?<text>[^<]+)/gy;
 
-/** Returns the root element. Throws `jsdl.syntax` with file and line. */
-export function readXml(document: string, file: string): Element {
+const noAttributes: ReadonlyMap<string, string> = new Map();
+
+/** Returns the root element, or throws the error that `errorAt` makes. `why` may quote the document. */
+export function readXml(document: string, errorAt: (line: number, why: string) => FarmError): Element {
   const source = document.replace(/^\ufeff/, '').replace(/\r\n?/g, '\n');
   let [line, at] = [1, 0];
-  const syntaxError = (why: string): FarmError =>
-    new FarmError('jsdl.syntax', `${file}:${line}: ${why}`, 'the file has to be XML in UTF-8, without a DOCTYPE');
-  const top: OpenElement = { tag: '', name: '', line, attributes: new Map(), children: [], text: '' };
+  const syntaxError = (why: string): FarmError => errorAt(line, why);
+  const top: OpenElement = { tag: '', name: '', line, attributes: noAttributes, children: [], text: '' };
   const open: OpenElement[] = [];
   for (const match of source.matchAll(tokenPattern)) {
     const { data, closed, tag, attributes = '', empty, text = '' } = match.groups ?? {};
@@ -64,6 +65,7 @@ export function readXml(document: string, file: string): Element {
 }
 
 function attributesOf(text: string, syntaxError: (why: string) => FarmError): ReadonlyMap<string, string> {
+  if (text === '') return noAttributes;
   return new Map(
     [...text.matchAll(/([\w:.-]+)\s*=\s*(["'])(.*?)\2/gs)].map(([, name = '', , value = '']) => [
       name,
