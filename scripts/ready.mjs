@@ -76,6 +76,7 @@ export const interopPackages = [
   'cpio',
   'libarchive-tools',
   'isc-dhcp-relay',
+  'kea-dhcp4-server',
   'ifupdown',
   'ipmitool',
   'openipmi',

@@ -1,6 +1,7 @@
 // farm node: parent of the node commands.
 import { Command } from 'commander';
-import { nodeExport, nodeImport } from './node-import-export.ts';
+import { nodeExport } from './node-export.ts';
+import { nodeImport } from './node-import.ts';
 import { nodeList, nodeShow } from './node-list.ts';
 import { nodeRemove, nodeRename, nodeSet } from './node-set.ts';
 

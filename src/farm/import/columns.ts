@@ -4,10 +4,12 @@ import { parseMac } from '../../base/addresses.ts';
 export const csvColumns = ['name', 'id', 'mac', 'ip', 'profile', 'tags', 'uuid', 'client_id'] as const;
 /** FOG's export has the groups of a host in `associations`. */
 const knownColumns = [...csvColumns, 'associations'] as const;
-export type Column = (typeof knownColumns)[number];
+type KnownColumn = (typeof knownColumns)[number];
+/** A Windows DHCP server has a MAC address or a client id in `unique_id`, and the state of a lease in `state`. */
+export type Column = KnownColumn | 'unique_id' | 'state';
 
 /** Matched against normalized headings. */
-const headings: Readonly<Record<Column, RegExp>> = {
+const headings: Readonly<Record<KnownColumn, RegExp>> = {
   name: /^(?:(?:host|computer|node)(?:name)?|(?:machine|device|client|pc|dns|osdcomputer|rechner)?name|rechner|fqdn|nom|nombre|nome)$/,
   id: /^id$/,
   mac: /^(?:(?:pri|primary|admin|pxe|boot|host|lan|ethernet|wired|adresse|direccion)?mac(?:s|id|add?r(?:ess(?:es?)?)?)?|(?:hw|hardware|ethernet|physical)addr(?:ess)?)$/,
@@ -29,7 +31,7 @@ export function normalizeHeading(heading: string): string {
 }
 
 /** Maps a heading such as `MAC Address`, `IP (room 1, left)` or `#node` to a known column. */
-function columnOf(heading: string): Column | undefined {
+function columnOf(heading: string): KnownColumn | undefined {
   const word = normalizeHeading(heading);
   return knownColumns.find((column) => headings[column].test(word));
 }
@@ -40,9 +42,37 @@ function vagueness(heading: string): number {
   return word === 'node' ? 2 : Number(/^(?:address|name|nom|nombre|nome|host|computer|rechner)$/.test(word));
 }
 
+/** The headings of PowerShell's DhcpServer module, and of the DHCP console's Export List. */
+const windowsHeadings: ReadonlyMap<string, Column> = new Map([
+  ['clientid', 'unique_id'],
+  ['uniqueid', 'unique_id'],
+  ['clientipaddress', 'ip'],
+  ['addressstate', 'state'],
+]);
+
+/**
+ * Maps each heading of a row. A table is taken for that of a Windows DHCP server if it has `ClientId` or `Unique ID`
+ * and no column of MAC addresses. farm's `client_id` and Kea's `client-id` are always option 61.
+ */
+function everyColumnOf(cells: readonly string[]): readonly (Column | undefined)[] {
+  const columns = cells.map(columnOf);
+  const windows = cells.map((cell) => windowsHeadings.get(normalizeHeading(cell)));
+  const isWindows =
+    windows.includes('unique_id') &&
+    !columns.includes('mac') &&
+    (columns.includes('client_id') || !columns.includes('uuid')) &&
+    !cells.some((cell) => /client[_-]id/i.test(cell));
+  if (!isWindows) return columns;
+  const idColumn = columns.includes('client_id') ? columns.indexOf('client_id') : windows.indexOf('unique_id');
+  return windows.map((column, index) =>
+    column === 'unique_id' && index !== idColumn ? undefined : (column ?? columns[index]),
+  );
+}
+
 /** Maps headings to columns. Among synonyms, the first most specific one wins. */
 export function columnsOf(cells: readonly string[]): readonly (Column | undefined)[] {
-  const found = cells.map((cell) => ({ column: columnOf(cell), rank: vagueness(cell) }));
+  const columns = everyColumnOf(cells);
+  const found = cells.map((cell, index) => ({ column: columns[index], rank: vagueness(cell) }));
   const bestFirst = [...found].sort((a, b) => a.rank - b.rank);
   return found.map((each) =>
     bestFirst.find(({ column }) => column === each.column) === each ? each.column : undefined,
@@ -54,6 +84,8 @@ export interface Heading {
   readonly index: number;
   readonly separator: string;
 }
+
+const identifierColumns: ReadonlySet<Column | undefined> = new Set(['mac', 'uuid', 'client_id', 'unique_id']);
 
 /** A title, blank lines and a date may precede the header. */
 const maxHeadingLines = 20;
@@ -69,9 +101,9 @@ export function findHeading(lines: readonly string[], separators: readonly strin
   );
   const [best] = (end < 0 ? top : top.slice(0, end))
     .flatMap((line, index) =>
-      separators.map((separator) => ({ index, separator, columns: line.split(separator).map(columnOf) })),
+      separators.map((separator) => ({ index, separator, columns: everyColumnOf(line.split(separator)) })),
     )
-    .filter(({ columns }) => columns.some((column) => column === 'mac' || column === 'uuid' || column === 'client_id'))
+    .filter(({ columns }) => columns.some((column) => identifierColumns.has(column)))
     .filter(({ index, columns }) => columns.length > 1 || top[index]?.startsWith('#') !== true)
     .sort((a, b) => countKnown(b.columns) - countKnown(a.columns) || b.index - a.index);
   return best;

@@ -1,5 +1,5 @@
 // Reads machines from a table (RFC 4180): name, mac, ip, id, profile, tags, uuid, client_id, in any order.
-import { columnsOf, csvColumns, findHeading, type Heading } from './columns.ts';
+import { columnsOf, csvColumns, findHeading, type Heading, normalizeHeading } from './columns.ts';
 import { csvRows, type Row } from './csv-rows.ts';
 import { columnsByValues, startsWithMac } from './headerless.ts';
 import { type Imported, invalid, MachineList } from './imported.ts';
@@ -12,10 +12,14 @@ export function importCsv(text: string, source: string): Imported {
   const declared = declaredSeparator(lines);
   const heading = findHeading(lines, declared === undefined ? separators : [declared]);
   if (heading === undefined) return importHeaderless(lines, source);
-  const [first, ...rows] = rowsFrom(lines, heading, source);
+  return importTable(rowsFrom(lines, heading, source), source);
+}
+
+/** Reads the rows of a table, of which the first has the headings. */
+export function importTable([first, ...rows]: readonly Row[], source: string): Imported {
   const names = first?.cells.map((name) => name.trim()) ?? [];
   const columns = columnsOf(names);
-  const list = new MachineList();
+  const list = new MachineList(columns.includes('unique_id') ? windowsKind(names) : undefined);
   list.ignored.push(
     ...names.filter((name, index) => columns[index] === undefined && name !== '').map((name) => `column ${name}`),
   );
@@ -29,6 +33,14 @@ export function importCsv(text: string, source: string): Imported {
     else addRow(list, row, columns, source);
   }
   return list;
+}
+
+function windowsKind(headings: readonly string[]): Imported['kind'] {
+  const words = headings.map(normalizeHeading);
+  const hasLeases =
+    words.some((word) => word.startsWith('leaseexpir')) ||
+    (words.includes('addressstate') && words.includes('hostname'));
+  return hasLeases ? 'leases' : 'reservations';
 }
 
 /** Parses a leading `sep=;` line, which Excel reads but never writes. */
@@ -73,9 +85,9 @@ export function rowsFrom(lines: readonly string[], start: Heading, source: strin
   return csvRows(lines.slice(start.index).join('\n'), start, source);
 }
 
-/** Returns false for comments, empty rows and header underlines. */
+/** Returns false for comments, Markdown's code fences, empty rows and header underlines. */
 export function hasValues({ cells }: Row): boolean {
-  return cells[0]?.trimStart().startsWith('#') !== true && !cells.every((cell) => /^[\s:+=-]*$/.test(cell));
+  return !/^\s*(?:#|```\w*$)/.test(cells[0] ?? '') && !cells.every((cell) => /^[\s:+=-]*$/.test(cell));
 }
 
 /** Returns true if the text contains a machine table's header row. */

@@ -1,11 +1,12 @@
 // Imports every `host` declaration, at any depth, from an ISC dhcpd.conf(5) and its includes.
-import { type Ipv4, type Mac, parseIpv4, parseMac } from '../../base/addresses.ts';
+import { type Mac, parseIpv4, parseMac } from '../../base/addresses.ts';
 import { hostLabelPattern } from '../config/farm.ts';
 import { parseClientId } from '../config/identifiers.ts';
 import { dhcpdStatements, type Statement, type Token } from './dhcpd-syntax.ts';
 import {
   hostName,
   type Imported,
+  type IsFarmAddress,
   importedAddress,
   importedMac,
   looksLikeAddress,
@@ -22,9 +23,6 @@ interface Declaration extends Statement {
   /** False if it or an enclosing group denies booting. */
   readonly mayBoot: boolean;
 }
-
-/** Returns true for an address in one of the farm's networks. */
-export type IsFarmAddress = (address: Ipv4) => boolean;
 
 export function importDhcpd(
   text: string,

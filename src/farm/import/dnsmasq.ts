@@ -97,13 +97,16 @@ function clientIdOf(text: string): Buffer | undefined {
   return hex ?? parseClientId(`text:${text}`);
 }
 
-/** Returns true for a host name, as opposed to an address or lease time. It may start with a digit. */
-function isName(field: string): boolean {
+/**
+ * Returns true for a host name, as opposed to an address or lease time. It may start with a digit, and a final dot
+ * makes a name of `12h` or `007`.
+ */
+export function isName(field: string): boolean {
   return (
     !/[:[]/.test(field) &&
     !isMac(field) &&
     !looksLikeAddress(field) &&
-    !/^(?:infinite|ignore|\d+[smhdw]?|[\d.]+)$/i.test(field)
+    !/^(?:infinite|ignore|\d+[smhdw]?|\d*\.[\d.]+|\.)$/i.test(field)
   );
 }
 

@@ -2,12 +2,16 @@
 import { withPlainSpaces } from '../../base/files/plain-spacing.ts';
 import { withYamlSpacing } from '../../base/yaml/spacing.ts';
 import { hasHeading, importCsv } from './csv.ts';
-import { type IsFarmAddress, importDhcpd } from './dhcpd.ts';
+import { importDhcpd } from './dhcpd.ts';
 import { importDnsmasq, isHostsLine } from './dnsmasq.ts';
 import { importEthers, isEthersHeading, isEthersLine } from './ethers.ts';
-import type { Imported } from './imported.ts';
+import { type Imported, type IsFarmAddress, invalid } from './imported.ts';
 import { noIncludes, type ReadIncluded } from './includes.ts';
 import { importKea } from './kea.ts';
+import { importLeases, isLeaseFile } from './servers/dnsmasq-leases.ts';
+import { importOpenwrt } from './servers/openwrt.ts';
+import { importPfsense } from './servers/pfsense.ts';
+import { importWindows, windowsSignature } from './servers/windows.ts';
 import { importWarewulf } from './warewulf.ts';
 import { importXcat } from './xcat.ts';
 import { importYaml } from './yaml.ts';
@@ -17,11 +21,15 @@ const readers = {
   yaml: importYaml,
   json: (text: string, source: string) => importYaml(text.replace(/^[ \t]*\/\/.*/gm, ''), source),
   dhcpd: importDhcpd,
-  dnsmasq: importDnsmasq,
+  dnsmasq: (text: string, source: string, included: ReadIncluded, fits: IsFarmAddress) =>
+    isLeaseFile(text) ? importLeases(text, source, fits) : importDnsmasq(text, source, included),
   warewulf: importWarewulf,
   ethers: importEthers,
   kea: importKea,
   xcat: importXcat,
+  windows: importWindows,
+  openwrt: importOpenwrt,
+  pfsense: importPfsense,
 } as const;
 export type ImportFormat = keyof typeof readers;
 export const importFormats = [
@@ -34,6 +42,9 @@ export const importFormats = [
   'ethers',
   'kea',
   'xcat',
+  'windows',
+  'openwrt',
+  'pfsense',
 ] as const satisfies readonly ImportFormat[];
 
 /**
@@ -46,6 +57,9 @@ export function importNodes(
   included: ReadIncluded = noIncludes,
   fits: IsFarmAddress = () => true,
 ): Imported {
+  // The other readers quote the lines that they cannot use, and these lines may have passwords.
+  if (format !== 'pfsense' && pfsenseSignature.test(text))
+    throw invalid(source, `it is a configuration of pfSense or OPNsense, not ${format}`);
   return readers[format](respaced(text, format), source, included, fits);
 }
 
@@ -55,9 +69,18 @@ function respaced(text: string, format: ImportFormat): string {
   return ['yaml', 'json', 'warewulf', 'kea'].includes(format) ? withYamlSpacing(text) : withPlainSpaces(text);
 }
 
+/** A whole config.xml, a part of it, or an encrypted backup. */
+const pfsenseSignature =
+  /^[ \t]*(?:<\?xml[^>]{0,99}>)?<(?:pfsense|opnsense|dhcpd|dnsmasq|staticmap)[\s>]|^---- BEGIN config\.xml/im;
+
 /** Matched after stripping comment lines; the first match wins. */
 const signatures: readonly (readonly [ImportFormat, RegExp])[] = [
-  ['kea', /"(?:Dhcp[46]|subnet4|hw-address)"\s*:|<\?include/],
+  ['windows', windowsSignature],
+  [
+    'openwrt',
+    /^[ \t]*config[ \t]+["']?(?:host|dnsmasq|dhcp|odhcpd)["']?(?:[ \t]+\S+)?[ \t]*$|^[ \t]*dhcp\.[\w@[\].-]+=/m,
+  ],
+  ['kea', /"(?:Dhcp[46]|subnet4|hw-address)"\s*:|"circuit-id"\s*:\s*"[^"]*",\s*"ip-address"|<\?include/],
   ['json', /^\s*[{[]/],
   ['dnsmasq', /^[ \t]*(?:--)?(?:dhcp-[a-z-]+|conf-file|conf-dir)\s*=/m],
   [
@@ -72,6 +95,8 @@ const signatures: readonly (readonly [ImportFormat, RegExp])[] = [
 /** Guesses a list's format. */
 export function formatOf(written: string): ImportFormat {
   const text = withPlainSpaces(written);
+  if (pfsenseSignature.test(text)) return 'pfsense';
+  if (isLeaseFile(text)) return 'dnsmasq';
   if (/^"?#node"?,.*\bdisable\b/m.test(text)) return 'xcat';
   const lines = text.split('\n').filter((line) => !/^\s*(?:#|\/\/|$)/.test(line));
   const bare = lines.join('\n');

@@ -13,11 +13,24 @@ export interface Imported {
   /** Guesses the user should check. */
   readonly notes: readonly string[];
   /** Machines with a value that cannot be understood. */
-  readonly refused: readonly Refusal[];
+  readonly refused: readonly RefusedMachine[];
+  /**
+   * Set for a router's or Windows server's list, which has all devices of its networks. In leases, each device has
+   * chosen its own name.
+   */
+  readonly kind?: 'reservations' | 'leases' | undefined;
+}
+
+export interface RefusedMachine extends Refusal {
+  /** The values that could be read. */
+  readonly listed?: Partial<ListedNode> | undefined;
 }
 
 /** A machine as listed. Without `mac`, the first of `otherMacs` is primary. */
 export type ListedNode = { readonly [Key in keyof NewNode]: NewNode[Key] | undefined };
+
+/** Returns true for an address in one of the farm's networks. */
+export type IsFarmAddress = (address: Ipv4) => boolean;
 
 /** Parses one value. Errors are collected and yield undefined, so that all are reported together. */
 export type ReadValue = <Value>(text: string | undefined, read: (text: string) => Value) => Value | undefined;
@@ -27,7 +40,12 @@ export class MachineList implements Imported {
   readonly nodes: NewNode[] = [];
   readonly ignored: string[] = [];
   readonly notes: string[] = [];
-  readonly refused: Refusal[] = [];
+  readonly refused: RefusedMachine[] = [];
+  kind: Imported['kind'];
+
+  constructor(kind?: Imported['kind']) {
+    this.kind = kind;
+  }
 
   /** Adds the machine from `read` unless a value is invalid. One without an identifier is listed as ignored. */
   add(place: string, name: string | undefined, read: (value: ReadValue) => ListedNode | undefined): void {
@@ -44,7 +62,7 @@ export class MachineList implements Imported {
         return undefined;
       }
     });
-    if (reasons.length > 0) this.refused.push({ place, machine: name, reasons });
+    if (reasons.length > 0) this.refused.push({ place, machine: name, reasons, listed: machine });
     else if (machine !== undefined) this.take(place, name, machine);
   }
 

@@ -1,6 +1,8 @@
 // Reads machines from the host reservations of Kea's DHCPv4 server: global ones, and those of subnets and shared
 // networks.
+import { identityFromMacs, macsOf } from '../config/farm.ts';
 import { parseClientId, parseRelayId } from '../config/identifiers.ts';
+import type { NewNode } from '../edit/node-allocator.ts';
 import {
   type Imported,
   importedAddress,
@@ -29,7 +31,24 @@ export function importKea(text: string, source: string, included: ReadIncluded):
     else if (key !== 'user-context' && key !== 'hooks-libraries') inner.forEach(visit);
   };
   keaValues(text, source, list, included).forEach(visit);
-  return list;
+  return { ...list, nodes: joinedReservations(list.nodes) };
+}
+
+/** A reservation has one identifier, so a machine with several has several reservations of one name and address. */
+function joinedReservations(reservations: readonly NewNode[]): readonly NewNode[] {
+  const machines = new Map<string | NewNode, NewNode>();
+  for (const next of reservations) {
+    const key = next.name === undefined || next.address === undefined ? next : `${next.name} ${next.address}`;
+    const first = machines.get(key);
+    if (first === undefined) machines.set(key, next);
+    else if ((first.clientId && next.clientId) || (first.relayPort && next.relayPort)) machines.set(next, next);
+    else {
+      const macs = [...new Set([...macsOf(first), ...macsOf(next)])];
+      const tags = [...new Set([...(first.tags ?? []), ...(next.tags ?? [])])];
+      machines.set(key, { ...next, ...first, ...identityFromMacs(macs), tags });
+    }
+  }
+  return [...machines.values()];
 }
 
 function addReservation(list: MachineList, { place, inner }: KeaValue): void {

@@ -16,7 +16,12 @@ export function listText(bytes: Buffer, source: string, decodeOther = decodeWind
   const whole = decoded(bytes, decodeOther);
   const text = whole.endsWith('\x1a') ? whole.slice(0, -1) : whole; // DOS ends a text with Ctrl-Z
   if (text.includes('\0')) throw invalid(source, 'it is a binary file, not a list');
-  return printable(withPlainLineEnds(text));
+  return printable(withoutColours(withPlainLineEnds(text)));
+}
+
+/** PowerShell 7 and grep leave their colour codes in redirected output. */
+function withoutColours(text: string): string {
+  return text.replace(/\p{Cc}\[[\d;]*[mK]/gu, (code) => (code.startsWith('\x1b') ? '' : code));
 }
 
 /** Replaces control characters, because error messages quote the input. */

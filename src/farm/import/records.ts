@@ -80,6 +80,8 @@ function nicFields({ items }: YAMLSeq): readonly Field[] {
 /** Returns a value's source text, since YAML would parse 007 as 7. */
 function textOf(value: unknown): string {
   if (isSeq(value)) return value.items.map(textOf).join('|');
+  // PowerShell's ConvertTo-Json writes an IP address as an object.
+  if (isMap(value)) return textOf(value.get('IPAddressToString', true));
   if (!isScalar(value) || value.value === null) return '';
   return typeof value.value === 'string' ? printable(value.value) : (value.source ?? String(value.value));
 }

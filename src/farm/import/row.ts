@@ -1,5 +1,5 @@
 // Converts a table row or record to a machine.
-import type { Mac } from '../../base/addresses.ts';
+import { type Mac, parseMac } from '../../base/addresses.ts';
 import { isFactoryUuid, parseClientId, parseUuid } from '../config/identifiers.ts';
 import type { Column } from './columns.ts';
 import type { Row } from './csv-rows.ts';
@@ -7,13 +7,18 @@ import { importedAddress, importedMac, type MachineList, splitMacCell, tagNames,
 
 /** Adds the machine of a row. Columns that are undefined are left out. */
 export function addRow(list: MachineList, row: Row, columns: readonly (Column | undefined)[], source: string): void {
-  const cell = cellsOf(row, columns);
   const place = `${source}:${row.line}`;
-  const [firstMac, ...others] = splitMacCell(cell('mac') ?? '');
+  const cell = withUniqueId(cellsOf(row, columns));
+  if (columns.includes('unique_id') && (/^declined/i.test(cell('state') ?? '') || cell('name') === 'BAD_ADDRESS')) {
+    list.ignored.push(`${place}: ${cell('ip') ?? 'a lease'}, which the DHCP server has marked as a bad address`);
+    return;
+  }
+  noteClientId(list, place, cell, columns);
+  const [firstMac, ...others] = macTexts(cell('mac') ?? '');
   const uuid = cell('uuid');
   const isShared = isFactoryUuid(uuid ?? '') && (firstMac ?? cell('client_id')) !== undefined;
   if (isShared) list.ignored.push(`${place}: the GUID ${uuid}, which many boards share`);
-  if (firstMac !== undefined && columns.includes('name') && cell('name') === undefined) {
+  if (firstMac !== undefined && columns.includes('mac') && columns.includes('name') && cell('name') === undefined) {
     list.notes.push(
       `${place}: ${firstMac} has no name, and counts as a machine of its own; several NICs of one machine belong in one cell`,
     );
@@ -35,9 +40,39 @@ export function addRow(list: MachineList, row: Row, columns: readonly (Column | 
   });
 }
 
+/** Moves a Windows DHCP server's unique id to the column `mac` if it is a NIC's address, and otherwise to `client_id`. */
+function withUniqueId(cell: Cell): Cell {
+  const id = cell('unique_id');
+  if (id === undefined) return cell;
+  const meant = isNicAddress(id) || scientificNumber.test(id) ? 'mac' : 'client_id';
+  return (column) => (column === meant ? id : cell(column));
+}
+
+/** Returns true for six bytes, unless they would be a multicast address. */
+function isNicAddress(text: string): boolean {
+  return parseClientId(text)?.length !== 7 && /^.[02468ace]/.test(parseMac(text) ?? '');
+}
+
+/** Warns of a machine whose boot ROM may get no answer, because the list has only its client id. */
+function noteClientId(list: MachineList, place: string, cell: Cell, columns: readonly (Column | undefined)[]): void {
+  const id = cell('client_id');
+  if (id === undefined || columns.includes('mac')) return;
+  if (columns.includes('unique_id'))
+    list.notes.push(`${place}: ${id} is not a MAC address; it is read as a client id, which a boot ROM may not send`);
+  else if (isNicAddress(id))
+    list.notes.push(`${place}: ${id} is read as a client id; if it is a MAC address, name its column mac`);
+}
+
+const scientificNumber = /^\d(?:[.,]\d+)?E\+\d+$/i;
+
+/** The decimal comma of a number separates nothing. */
+function macTexts(cell: string): readonly string[] {
+  return scientificNumber.test(cell) ? [cell] : splitMacCell(cell);
+}
+
 /** Parses a MAC address, with a specific error if a spreadsheet converted it to a number. */
 function parseMacCell(text: string): Mac {
-  if (!/^(?:\d(?:\.\d+)?E\+\d+|\d{8,11})$/i.test(text)) return importedMac(text);
+  if (!scientificNumber.test(text) && !/^\d{8,11}$/.test(text)) return importedMac(text);
   throw wrongValue(
     `${text} is a number, not a MAC address`,
     'a spreadsheet may have dropped digits: format the column as text, and enter it again',

@@ -1,28 +1,23 @@
-import { basename, join } from 'node:path';
+// `farm node import`: adds and updates nodes from a list of machines.
+import { basename } from 'node:path';
 import { Command, Option } from 'commander';
-import { stringify } from 'yaml';
 import { type Ipv4, inNetwork } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
-import { readFileArgument, readInput } from '../../base/files/read-input.ts';
-import { editableText, loadFarm } from '../../farm/config/config.ts';
-import { configFile } from '../../farm/config/directory.ts';
-import { macsOf, type Network, type Node } from '../../farm/config/farm.ts';
+import { readFileArgument } from '../../base/files/read-input.ts';
+import { loadFarm } from '../../farm/config/config.ts';
+import type { Network } from '../../farm/config/farm.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
-import { clientIdText } from '../../farm/config/identifiers.ts';
 import { type KnownNode, mergeNodes, newNames } from '../../farm/edit/merge-nodes.ts';
-import { nodesAsWritten } from '../../farm/edit/nodes-text.ts';
 import { omissionLines } from '../../farm/edit/offers.ts';
 import { refusalError, refusalLines, sortRefusals } from '../../farm/edit/refusal.ts';
-import { csvColumns } from '../../farm/import/columns.ts';
-import { csvLine } from '../../farm/import/csv-rows.ts';
+import { chooseMachines } from '../../farm/import/choice.ts';
 import { formatOf, type ImportFormat, importFormats, importNodes } from '../../farm/import/formats.ts';
+import type { Imported } from '../../farm/import/imported.ts';
 import { includesOf, noIncludes } from '../../farm/import/includes.ts';
 import { listText, printable } from '../../farm/import/list-text.ts';
 import { dryRunOption } from '../dry-run.ts';
 import { warnOfMovedNodes } from '../id-warnings.ts';
-import { chosenOrAllNodes, type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
-import { farmDirectory } from '../options.ts';
-import { report } from '../report.ts';
+import { collectRepeated, farmDirectory } from '../options.ts';
 import { printAdded } from './added-nodes.ts';
 import { forceOption, runningNodesGuard } from './disruption-guard.ts';
 import { printDryRun } from './edit-warnings.ts';
@@ -33,6 +28,8 @@ interface ImportOptions {
   readonly profile?: string;
   readonly network?: string;
   readonly keepAddresses: boolean;
+  readonly only: readonly string[];
+  readonly exclude: readonly string[];
   readonly skip?: boolean;
   readonly force?: boolean;
   readonly dryRun?: boolean;
@@ -40,19 +37,36 @@ interface ImportOptions {
 
 export function nodeImport(): Command {
   return new Command('import')
-    .description('add or update nodes from CSV, YAML, JSON, dhcpd, Kea, dnsmasq, Warewulf, xCAT, FOG or ethers')
+    .description('add or update nodes from CSV, YAML, JSON, a DHCP server, a router, Warewulf, xCAT or FOG')
     .argument('<file>', 'file to import, or - for standard input')
     .addOption(new Option('--format <format>', 'input format (default: autodetect)').choices(importFormats))
     .option('--profile <profile>', 'profile for nodes that specify none')
     .option('--network <network>', 'network to allocate missing addresses from')
     .option('--no-keep-addresses', 'ignore the addresses in the file and allocate new ones')
+    .option(
+      '--only <machines>',
+      'import only these: names, patterns (pc*), addresses or subnets (repeatable)',
+      collectRepeated,
+      [],
+    )
+    .option('-x, --exclude <machines>', 'leave these out (repeatable)', collectRepeated, [])
     .option('--skip', 'skip nodes that cannot be added instead of failing')
     .option(...forceOption)
     .option(...dryRunOption)
     .action(
       async (
         file: string,
-        { format, profile, network, keepAddresses, skip = false, force = false, dryRun = false }: ImportOptions,
+        {
+          format,
+          profile,
+          network,
+          keepAddresses,
+          only,
+          exclude,
+          skip = false,
+          force = false,
+          dryRun = false,
+        }: ImportOptions,
         command: Command,
       ) => {
         const source = file === '-' ? 'standard input' : basename(file);
@@ -64,21 +78,17 @@ export function nodeImport(): Command {
           networks ??= loadFarm(farmDirectory(command)).networks;
           return networks.some(({ subnet }) => inNetwork(subnet, address));
         };
-        const { nodes, ignored, notes, refused } = importNodes(
-          text,
-          source,
-          read,
-          file === '-' ? noIncludes : includesOf(file),
-          fits,
-        );
-        for (const note of notes) process.stderr.write(`${note}\n`);
-        printNotImported(ignored);
-        if (nodes.length + refused.length === 0)
+        const listed = importNodes(text, source, read, file === '-' ? noIncludes : includesOf(file), fits);
+        printRemarks(listed);
+        if (listed.nodes.length + listed.refused.length === 0)
           throw new FarmError(
             'import.empty',
             `no machine was found in ${source}`,
             `it was read as ${read}; name another format with --format: ${importFormats.join(', ')}`,
           );
+        const chosen = chooseMachines(listed, only, exclude);
+        printRemarks(chosen);
+        const { nodes, refused } = chosen;
         const wanted = nodes.map((node) => ({
           ...node,
           profile: node.profile ?? profile,
@@ -117,49 +127,11 @@ function valueText(value: unknown): string {
   return typeof value === 'object' ? JSON.stringify(value) : String(value ?? '(none)');
 }
 
+function printRemarks({ notes, ignored }: Imported): void {
+  for (const note of notes) process.stderr.write(`${printable(note)}\n`);
+  printNotImported(ignored);
+}
+
 function printNotImported(lines: readonly string[]): void {
   for (const line of lines) process.stderr.write(`not imported: ${printable(line)}\n`);
-}
-
-interface ExportOptions extends ExcludeOption {
-  readonly format: 'csv' | 'yaml' | 'json';
-}
-
-export function nodeExport(): Command {
-  return withExclude(
-    new Command('export')
-      .description('export nodes in a format that farm node import accepts')
-      .argument('[nodes...]', nodesArgument),
-  )
-    .addOption(
-      new Option('--format <format>', 'output format; csv omits DHCP options and some other keys')
-        .choices(['csv', 'yaml', 'json'])
-        .default('yaml'),
-    )
-    .action((sets: string[], { format, ...exclude }: ExportOptions, command: Command) => {
-      const directory = farmDirectory(command);
-      const nodes = chosenOrAllNodes(exclude, sets)(loadFarm(directory));
-      if (format === 'csv')
-        process.stdout.write([csvLine(csvColumns), ...nodes.map((node) => csvLine(csvCells(node)))].join(''));
-      else {
-        const written = nodesAsWritten(editableText(readInput(join(directory, configFile)), directory));
-        const data = { nodes: Object.fromEntries(nodes.map(({ name }) => [name, written[name]])) };
-        report({ json: format === 'json' }, data, () => stringify(data));
-      }
-    });
-}
-
-function csvCells({ name, id, address, profile, tags, uuid, clientId, ...nics }: Node): readonly string[] {
-  const own = tags.filter((tag) => !profile.tags.includes(tag));
-  const shownProfile = profile.name === 'default' ? '' : profile.name;
-  return [
-    name,
-    String(id),
-    macsOf(nics).join('|'),
-    address,
-    shownProfile,
-    own.join(' '),
-    uuid ?? '',
-    clientId === undefined ? '' : clientIdText(clientId),
-  ];
 }

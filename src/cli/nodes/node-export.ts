@@ -1,0 +1,76 @@
+// `farm node export`: prints nodes as a list, or as another DHCP server's reservations.
+import { join } from 'node:path';
+import { Command, Option } from 'commander';
+import { stringify } from 'yaml';
+import { FarmError } from '../../base/errors.ts';
+import { readInput } from '../../base/files/read-input.ts';
+import { editableText, loadFarm } from '../../farm/config/config.ts';
+import { configFile } from '../../farm/config/directory.ts';
+import { type Farm, macsOf, type Node } from '../../farm/config/farm.ts';
+import { clientIdText } from '../../farm/config/identifiers.ts';
+import { nodesAsWritten } from '../../farm/edit/nodes-text.ts';
+import { csvColumns } from '../../farm/import/columns.ts';
+import { csvLine } from '../../farm/import/csv-rows.ts';
+import { dnsmasqReservations, keaReservations } from '../../farm/import/servers/export-reservations.ts';
+import { chosenOrAllNodes, type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
+import { farmDirectory } from '../options.ts';
+import { printWarnings } from '../print-warnings.ts';
+import { report } from '../report.ts';
+
+interface ExportOptions extends ExcludeOption {
+  readonly format: 'csv' | 'yaml' | 'json' | 'dnsmasq' | 'kea';
+  readonly network?: string;
+}
+
+export function nodeExport(): Command {
+  return withExclude(
+    new Command('export')
+      .description('export nodes for farm node import, or as reservations for dnsmasq or Kea')
+      .argument('[nodes...]', nodesArgument),
+  )
+    .addOption(
+      new Option('--format <format>', 'output format; only yaml and json have all keys')
+        .choices(['csv', 'yaml', 'json', 'dnsmasq', 'kea'])
+        .default('yaml'),
+    )
+    .option('--network <network>', 'export only the nodes of this network')
+    .action((sets: string[], { format, network, ...exclude }: ExportOptions, command: Command) => {
+      const directory = farmDirectory(command);
+      const farm = loadFarm(directory);
+      const nodes = onlyOfNetwork(chosenOrAllNodes(exclude, sets)(farm), farm, network);
+      if (format === 'dnsmasq' || format === 'kea') {
+        const { text, warnings } = format === 'kea' ? keaReservations(nodes) : dnsmasqReservations(nodes);
+        process.stdout.write(text);
+        printWarnings(warnings);
+      } else if (format === 'csv')
+        process.stdout.write([csvLine(csvColumns), ...nodes.map((node) => csvLine(csvCells(node)))].join(''));
+      else {
+        const written = nodesAsWritten(editableText(readInput(join(directory, configFile)), directory));
+        const data = { nodes: Object.fromEntries(nodes.map(({ name }) => [name, written[name]])) };
+        report({ json: format === 'json' }, data, () => stringify(data));
+      }
+    });
+}
+
+function onlyOfNetwork(nodes: readonly Node[], farm: Farm, name: string | undefined): readonly Node[] {
+  if (name === undefined) return nodes;
+  const names = farm.networks.map((network) => network.name);
+  if (!names.includes(name))
+    throw new FarmError('node.network', `there is no network ${name}`, `networks of farm.yaml: ${names.join(', ')}`);
+  return nodes.filter(({ network }) => network.name === name);
+}
+
+function csvCells({ name, id, address, profile, tags, uuid, clientId, ...nics }: Node): readonly string[] {
+  const own = tags.filter((tag) => !profile.tags.includes(tag));
+  const shownProfile = profile.name === 'default' ? '' : profile.name;
+  return [
+    name,
+    String(id),
+    macsOf(nics).join('|'),
+    address,
+    shownProfile,
+    own.join(' '),
+    uuid ?? '',
+    clientId === undefined ? '' : clientIdText(clientId),
+  ];
+}

@@ -1,0 +1,33 @@
+// Reads the XML of a router or a Windows server. Such a file also has passwords, so errors quote nothing of it.
+import { type Element, readXml } from '../../../base/files/xml.ts';
+import { invalid } from '../imported.ts';
+
+/** Bounds the memory. An export of 50,000 leases has fewer tags. */
+const maxTags = 2_000_000;
+
+/** Returns an element around the text, which may be a whole document or several elements from one. */
+export function readXmlList(text: string, source: string): Element {
+  if (text.split('<', maxTags + 1).length > maxTags)
+    throw invalid(source, `it has more than ${maxTags} tags: export only the DHCP settings, or only one scope`);
+  // The reader refuses U+FFFD, which stands for a control character in any of the other settings.
+  return readXml(`<list>${text.replaceAll('\ufffd', '?')}</list>`, (line) =>
+    invalid(`${source}:${line}`, 'the XML is damaged or cut off here'),
+  );
+}
+
+/** Returns the elements at a path of names below `parent`. */
+export function elementsAt(parent: Element, ...path: readonly string[]): readonly Element[] {
+  return path.reduce<readonly Element[]>(
+    (found, step) => found.flatMap(({ children }) => children.filter(({ name }) => name === step)),
+    [parent],
+  );
+}
+
+/** Returns the text of the first element at a path, or undefined if it is empty or missing. */
+export function textAt(parent: Element, ...path: readonly string[]): string | undefined {
+  return (
+    elementsAt(parent, ...path)[0]
+      ?.text.trim()
+      .replace(/\s+/g, ' ') || undefined
+  );
+}

@@ -1,0 +1,54 @@
+<?xml version="1.0"?>
+<pfsense>
+	<system>
+		<hostname>gate</hostname>
+		<user>
+			<name>admin</name>
+			<bcrypt-hash>SECRET</bcrypt-hash>
+		</user>
+	</system>
+	<dhcpd>
+		<lan>
+			<enable></enable>
+			<ddnsdomainkey>SECRET</ddnsdomainkey>
+			<staticmap>
+				<mac>02:00:00:00:00:01</mac>
+				<cid>front</cid>
+				<ipaddr>10.0.0.1</ipaddr>
+				<hostname><![CDATA[ada]]></hostname>
+				<descr><![CDATA[B&uuml;ro, BIOS password SECRET]]></descr>
+			</staticmap>
+			<staticmap>
+				<mac>02:00:00:00:00:02</mac>
+				<cid></cid>
+				<ipaddr></ipaddr>
+				<hostname>bob</hostname>
+			</staticmap>
+		</lan>
+		<opt1>
+			<staticmap>
+				<mac></mac>
+				<cid>board</cid>
+				<ipaddr>10.0.1.3</ipaddr>
+				<hostname>cy</hostname>
+			</staticmap>
+		</opt1>
+	</dhcpd>
+	<dhcpdv6>
+		<lan>
+			<staticmap>
+				<duid>00:03:00:01:02:00:00:00:00:01</duid>
+				<hostname>ada</hostname>
+			</staticmap>
+		</lan>
+	</dhcpdv6>
+	<dnsmasq>
+		<custom_options>
+dhcp-option=252,SECRET
+		</custom_options>
+		<hosts>
+			<host>wiki</host>
+			<ip>10.0.0.80</ip>
+		</hosts>
+	</dnsmasq>
+</pfsense>
