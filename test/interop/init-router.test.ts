@@ -36,8 +36,11 @@ it.concurrent('starts no second DHCP server if the answer is no, and asks again 
   expect(repeated).toContain('Start the server');
 });
 
-it.concurrent('starts no server if the router is silent', async () => {
-  const screen = await besideRouter(`${defaultRoute}; terminal farm init`, 'n', 'n');
+it.concurrent('starts no server if the router is silent, until it is repeated with --dhcp', async () => {
+  const script = `${defaultRoute}; terminal farm init; echo again; terminal farm init --dhcp proxy; cat farm.yaml`;
+  const [screen, resumed] = (await besideRouter(script, 'n', 'n', 'y', 'n', 'y', 'n')).split(/^again$/m);
+  expect(resumed).toContain(started);
+  expect(resumed).toContain('\n    dhcp: proxy\n');
   expect(screen).toMatch(/^No DHCP server answered, but .*`dhcp: proxy`/m);
   expect(screen).not.toContain('Start the server');
 });

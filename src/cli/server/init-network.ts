@@ -5,13 +5,14 @@ import { join } from 'node:path';
 import { configFile } from '../../farm/config/directory.ts';
 import type { Farm, Network } from '../../farm/config/farm.ts';
 import { editConfig } from '../../farm/edit/edit-config.ts';
-import { setsDhcp, withProxyDhcp } from '../../farm/edit/init-dhcp.ts';
+import { setsDhcp, withDhcp } from '../../farm/edit/init-dhcp.ts';
 import { assignedAddresses, initSwitches, type LocalInterface, withoutSwitch } from '../../farm/edit/init-farm.ts';
 import { isOnForeignNetwork, leaseWarning } from '../../farm/explain/address-advice.ts';
 import { dhcpFindings } from '../../farm/explain/other-dhcp/findings.ts';
 import type { DhcpProbe } from '../../farm/explain/other-dhcp/offers.ts';
 import { probeDhcp } from '../../farm/explain/other-dhcp/probe.ts';
 import { isWireless, localNics } from '../../farm/host/local-nics.ts';
+import type { DhcpMode } from '../../protocols/dhcp/callbacks.ts';
 import { printWarnings } from '../print-warnings.ts';
 import { promptYesNo } from '../prompt.ts';
 
@@ -19,6 +20,16 @@ export interface NetworkChoice {
   readonly farm: Farm;
   /** True if starting the server would, or might, add a second DHCP server that nobody has asked for. */
   readonly wouldCompete: boolean;
+}
+
+/** Applies `--dhcp` to the farm of an earlier run, unless its farm.yaml has a mode already. */
+export async function withModeOption(farm: Farm, mode: DhcpMode | undefined): Promise<Farm> {
+  const [network] = farm.networks;
+  return mode === undefined || network === undefined || hasMode(farm, network) ? farm : setMode(farm, network, mode);
+}
+
+function hasMode({ directory }: Farm, { name, dhcp }: Network): boolean {
+  return dhcp !== 'full' || setsDhcp(readFileSync(join(directory, configFile), 'utf8'), name);
 }
 
 /** Sends a probe only if `interactive`, and only if farm.yaml does not say who gives out the addresses. */
@@ -40,7 +51,7 @@ export async function chooseDhcp(farm: Farm, interactive: boolean): Promise<Netw
 }
 
 async function choose(farm: Farm, network: Network, nic: LocalInterface, interactive: boolean): Promise<NetworkChoice> {
-  if (setsDhcp(readFileSync(join(farm.directory, configFile), 'utf8'))) return { farm, wouldCompete: false };
+  if (hasMode(farm, network)) return { farm, wouldCompete: false };
   const isForeign = isOnForeignNetwork(nic);
   const edit = `write \`dhcp: proxy\` in network ${network.name} of ${configFile}`;
   if (!interactive) {
@@ -77,19 +88,23 @@ async function choose(farm: Farm, network: Network, nic: LocalInterface, interac
   console.log(
     `The DHCP server ${offer.server} gives out the addresses on ${nic.name}, and a second one would disturb that network.`,
   );
-  if (await promptYesNo('Leave the addresses to it, and only boot the PCs (proxy DHCP)?', process.stdout))
-    return { farm: await switchToProxy(farm, probe, nic), wouldCompete: false };
+  if (await promptYesNo('Leave the addresses to it, and only boot the PCs (proxy DHCP)?', process.stdout)) {
+    const changed = await setMode(farm, network, 'proxy');
+    warnOfOffers(changed.networks[0] ?? network, probe, nic);
+    return { farm: changed, wouldCompete: false };
+  }
   console.log(`The server is not started, since it would compete with ${offer.server}.`);
   return { farm, wouldCompete: true };
 }
 
-async function switchToProxy({ directory }: Farm, probe: DhcpProbe, nic: LocalInterface): Promise<Farm> {
-  const excluded = initSwitches().filter(({ needsFullDhcp }) => needsFullDhcp === true);
-  const { farm, before } = await editConfig(directory, (text) => withProxyDhcp(excluded.reduce(withoutSwitch, text)));
+async function setMode({ directory }: Farm, { name }: Network, mode: DhcpMode): Promise<Farm> {
+  const excluded = initSwitches().filter(({ needsFullDhcp }) => needsFullDhcp === true && mode !== 'full');
+  const { farm, before } = await editConfig(directory, (text) =>
+    withDhcp(excluded.reduce(withoutSwitch, text), name, mode),
+  );
   for (const { key } of excluded)
     if (new RegExp(`^ *${key}: true`, 'm').test(before))
       console.log(`\`${key}\` is left out, since the router of that network does the same.`);
-  for (const network of farm.networks.slice(0, 1)) warnOfOffers(network, probe, nic);
   return farm;
 }
 

@@ -32,7 +32,7 @@ import { recipeNames } from '../../image/recipe.ts';
 import { cidrArgument } from '../options.ts';
 import { printWarnings } from '../print-warnings.ts';
 import { promptLine, promptYesNo } from '../prompt.ts';
-import { chooseDhcp, type NetworkChoice } from './init-network.ts';
+import { chooseDhcp, type NetworkChoice, withModeOption } from './init-network.ts';
 import { offerImage, offerPackages, setUpServer } from './init-setup.ts';
 
 const secureBootNote = `PCs with Secure Boot will boot only once you allow shim; farm status then shows how.
@@ -82,7 +82,9 @@ async function init(
   const atTerminal = isRoot && process.stdin.isTTY && process.stdout.isTTY ? 'terminal' : 'none';
   const answers = yes ? 'yes' : atTerminal;
   const resumed = answers === 'terminal' ? await offerToResume(directory) : undefined;
-  const farm = resumed ?? (await create(directory, options, answers));
+  const farm = await (resumed === undefined
+    ? create(directory, options, answers)
+    : withModeOption(resumed, options.dhcp));
   const nics = new Map(localNics(undefined).map((nic) => [nic.name, nic]));
   printWarnings(farm.networks.flatMap((network) => overlapFindings(network, nics)));
   await setUp(await chooseDhcp(farm, answers === 'terminal'), answers, features);

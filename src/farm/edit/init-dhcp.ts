@@ -1,4 +1,5 @@
 // The lines of a new farm.yaml that depend on who gives out the addresses. Pure.
+import { parseDocument } from 'yaml';
 import type { DhcpMode } from '../../protocols/dhcp/callbacks.ts';
 
 const modeComments: Readonly<Record<DhcpMode, string>> = {
@@ -36,24 +37,21 @@ export function networkComments(mode: DhcpMode = 'full'): Readonly<Record<'range
   };
 }
 
-/** Returns true if a network in the text of a farm.yaml has the key `dhcp`. */
-export function setsDhcp(text: string): boolean {
-  return /^[^#\n]*\bdhcp:/m.test(text);
+/** Returns true if the text of a valid farm.yaml has the key `dhcp` in this network. */
+export function setsDhcp(text: string, network: string): boolean {
+  return parseDocument(text).hasIn(['networks', network, 'dhcp']);
 }
 
-/**
- * Changes a farm.yaml that `farm init` wrote without a mode to `dhcp: proxy`, with the comments that are still as it
- * wrote them. Returns the text unchanged if it has no line for `interface`.
- */
-export function withProxyDhcp(text: string): string {
+/** Adds `dhcp` to a network that lacks the key, and changes the comments that are still as `farm init` wrote them. */
+export function withDhcp(text: string, network: string, mode: DhcpMode): string {
   const before = networkComments('full');
-  const after = networkComments('proxy');
-  const rangeComment = text.includes(before.range) ? before.range : undefined;
-  const withMode =
-    rangeComment === undefined
-      ? text.replace(/^( +)interface: .*\n/m, '$&$1dhcp: proxy\n')
-      : text.replace(rangeComment, modeLines('proxy') + after.range);
-  return withMode === text
-    ? text
-    : withMode.replace(before.unknown, after.unknown).replace(before.router, after.router);
+  const after = networkComments(mode);
+  const changed = text
+    .replace(before.range, modeLines(mode) + after.range)
+    .replace(before.unknown, after.unknown)
+    .replace(before.router, after.router);
+  if (setsDhcp(changed, network)) return changed;
+  const document = parseDocument(text);
+  document.setIn(['networks', network, 'dhcp'], mode);
+  return document.toString({ lineWidth: 0 });
 }
