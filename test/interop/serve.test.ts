@@ -76,9 +76,10 @@ async function restart(): Promise<void> {
   server = await serve();
 }
 
+/** Runs in an empty network namespace, so that no probe leaves this machine or is waited for. */
 function doctor(): string {
-  const args = ['netns', 'exec', spaces.server, process.execPath, command, '-C', directory, 'doctor'];
-  return spawnSync('ip', args, { encoding: 'utf8' }).stdout;
+  const args = ['--net', process.execPath, command, '-C', directory, 'doctor'];
+  return spawnSync('unshare', args, { encoding: 'utf8' }).stdout;
 }
 
 /** The next event of that name, with these fields, in the server's log. */

@@ -1,5 +1,7 @@
 // Judges what other servers tell a PC to boot. Pure.
+import { posix } from 'node:path';
 import { type Ipv4, parseIpv4 } from '../../../base/addresses.ts';
+import { isLoaderFile } from '../../../boot/loader-choice.ts';
 import type { Network } from '../../config/farm.ts';
 import type { Finding } from '../finding.ts';
 import { type BootFileOffer, clientNames, type Offer } from './offers.ts';
@@ -12,14 +14,10 @@ const roms: readonly Rom[] = ['bios', 'uefi'];
 
 /** Where a PC's boot leads, and why, as the end of a sentence. */
 interface Outcome {
-  readonly leadsTo: 'farm' | 'nothing' | 'elsewhere' | 'failure' | 'loop' | 'unknown';
+  readonly leadsTo: 'farm' | 'nothing' | 'elsewhere' | 'failure' | 'unknown';
   readonly text: string;
 }
 
-const loaders: Readonly<Record<Rom, RegExp>> = {
-  bios: /(^|\/)(undionly\.kpxe|ipxe\.pxe|pxelinux\.0)$/,
-  uefi: /(^|\/)(snponly|ipxe|shimx64|grubx64)\.efi$/,
-};
 /** iPXE asks DHCP again. Only for UEFI does it first look for a script beside itself. */
 const ipxeLoader = /(\.kk?pxe|ipxe\.pxe|(snponly|ipxe)\.efi)$/;
 
@@ -67,17 +65,18 @@ function outcomeOfOffer(rom: Rom, offer: Offer, offers: readonly Offer[], farmSe
   const sent = sentTo(server, boot);
   const script = offers.find((each) => each.client === 'ipxe' && each.server === server)?.boot;
   const hasFarmScript = script?.host === farmServer && script.file.endsWith('.ipxe');
+  const isOurs = isLoaderFile(posix.basename(boot.file));
   const isIpxe = ipxeLoader.test(boot.file);
   if (boot.file.endsWith('.efi') !== (rom === 'uefi') && boot.host === farmServer)
     return { leadsTo: 'failure', text: `${sent}, which it cannot run` };
-  if (isIpxe && hasFarmScript && (boot.host !== farmServer || loaders[rom].test(boot.file)))
+  if (isIpxe && hasFarmScript && (boot.host !== farmServer || isOurs))
     return { leadsTo: 'farm', text: `${sent}, and then to ${script.file}` };
   if (boot.host !== farmServer) return foreignOutcome(sent, boot);
-  if (!loaders[rom].test(boot.file)) return { leadsTo: 'failure', text: `${sent}, which is not one of farm's loaders` };
+  if (!isOurs) return { leadsTo: 'failure', text: `${sent}, which is not one of farm's loaders` };
   if (!isIpxe || rom === 'uefi') return { leadsTo: 'farm', text: sent };
   if (script === undefined) return { leadsTo: 'failure', text: `${sent}, which then gets no script` };
   return script.file === boot.file
-    ? { leadsTo: 'loop', text: `${sent}, which then loads itself again and again` }
+    ? { leadsTo: 'failure', text: `${sent}, which then loads itself again and again` }
     : foreignOutcome(`${sent}, and then to ${fileText(script)}`, script);
 }
 
@@ -105,7 +104,7 @@ function bootHint({ name, dhcp, server }: Network, offers: readonly Offer[]): st
       `have ${servers} name no boot file for the nodes (next-server, options 60, 66 and 67); ` +
       'if you cannot change that, start the PCs from a stick: farm media usb'
     );
-  const files = `next-server ${server} with undionly.kpxe for BIOS, snponly.efi for UEFI, and http://${server}/autoexec.ipxe for the user class iPXE`;
+  const files = `next-server ${server} with undionly.kpxe for BIOS, snponly.efi for UEFI, and http://${server}/autoexec.ipxe for the user class iPXE (if it can name only one file, pxelinux.0 boots BIOS PCs)`;
   return naming.length === 0
     ? `write \`dhcp: proxy\` in network ${name}, so that farm names the boot files; or have the DHCP server name ${files}`
     : `have ${servers} give the nodes ${files}; or have it name no boot file for them, and write \`dhcp: proxy\` in network ${name}`;
