@@ -1,7 +1,7 @@
 // Simulates a machine's DISCOVER (RFC 2131 4.4.1, RFC 4578). The iPXE, Etherboot and U-Boot options come from packet
 // captures.
-import { type Ipv4, ipv4Any, type Mac, macBytes } from '../../base/addresses.ts';
-import { addressesValue, dhcpMessageTypes, option, textValue, u8Value } from './options.ts';
+import { type Ipv4, ipv4Any, type Mac, macBytes, parseIpv4 } from '../../base/addresses.ts';
+import { addressesValue, dhcpMessageTypes, option, readText, textValue, u8Value } from './options.ts';
 import type { DhcpPacket } from './packet.ts';
 
 /** Identifiers that a machine sends, and the network that it is on. */
@@ -103,4 +103,23 @@ function vendorClass(firmware: DiscoveringFirmware, loader: DiscoveringLoader, a
 
 function subOption(code: number, value: Buffer | undefined): readonly number[] {
   return value === undefined ? [] : [code, value.length, ...value];
+}
+
+/** A site-specific option (RFC 3942), which other servers ignore. */
+const markOption = 250;
+const markPrefix = 'farm-probe ';
+
+/** Marks a DISCOVER that is really sent, so that no farm takes it for a boot. `server` is the sending farm's address. */
+export function probeMark(server: Ipv4): readonly [code: number, value: Buffer] {
+  return [markOption, textValue(`${markPrefix}${server}`)];
+}
+
+/**
+ * Returns true if a server must drop the request unseen. It does answer another farm's probe where that imitates no
+ * boot ROM, so that a farm which leases addresses can be found.
+ */
+export function isProbeToDrop({ options }: DhcpPacket, isServer: (address: Ipv4) => boolean): boolean {
+  const mark = readText(options, markOption);
+  const sender = mark?.startsWith(markPrefix) === true ? parseIpv4(mark.slice(markPrefix.length)) : undefined;
+  return sender !== undefined && (isServer(sender) || options.has(option.vendorClass));
 }

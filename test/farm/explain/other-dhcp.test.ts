@@ -7,9 +7,9 @@ import { dhcpFindings } from '../../../src/farm/explain/other-dhcp/findings.ts';
 import { type Offer, readOffer } from '../../../src/farm/explain/other-dhcp/offers.ts';
 import { type ProbeRequest, probePacket, requestsOf } from '../../../src/farm/explain/other-dhcp/requests.ts';
 import { offerTimeoutMs, Survey } from '../../../src/farm/explain/other-dhcp/survey.ts';
+import { isProbeToDrop } from '../../../src/protocols/dhcp/discover.ts';
 import { addressesValue, option, textValue } from '../../../src/protocols/dhcp/options.ts';
 import type { DhcpPacket } from '../../../src/protocols/dhcp/packet.ts';
-import { isProbeToDrop } from '../../../src/protocols/dhcp/probe-mark.ts';
 import { bootClient } from '../../../src/protocols/dhcp/pxe.ts';
 
 const server = ipv4('10.0.0.2');

@@ -1,10 +1,9 @@
 // The DISCOVERs of a probe, with the options of Intel's and EDK2's boot ROMs (PXE 2.1 table 2-1, RFC 4578). Pure.
 import { createHash } from 'node:crypto';
 import { type Ipv4, type Mac, macBytes, macFromBytes } from '../../../base/addresses.ts';
-import { composeDiscover } from '../../../protocols/dhcp/discover.ts';
+import { composeDiscover, probeMark } from '../../../protocols/dhcp/discover.ts';
 import { option } from '../../../protocols/dhcp/options.ts';
 import { broadcastFlag, type DhcpPacket } from '../../../protocols/dhcp/packet.ts';
-import { probeMark } from '../../../protocols/dhcp/probe-mark.ts';
 
 /** What asks during a boot: one of the two ROMs, then the loader, then the operating system. */
 export type ProbeClient = 'bios' | 'uefi' | 'ipxe' | 'system';
