@@ -5,6 +5,11 @@ export function quoted(text: string): string {
   return `'${text.replaceAll("'", "'\\''")}'`;
 }
 
+/** Quotes a word only if a shell would change it. */
+export function shellWord(text: string): string {
+  return /^[\w/.,:=@%+-]+$/.test(text) ? text : quoted(text);
+}
+
 /**
  * Puts assignments of `variables` in front of a program, and removes its comment lines, because ps(1) shows the text.
  */

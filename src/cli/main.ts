@@ -1,6 +1,7 @@
 // Entry point of the farm command. Exit status: 0 success, 1 negative result, 2 error.
 
 import { Command, CommanderError } from 'commander';
+import { FarmError } from '../base/errors.ts';
 import { useFeatures } from '../farm/config/features.ts';
 import * as featureList from '../features/index.ts';
 import { commandEntries, loadCommands, quickCommands, wantedCommands } from './commands.ts';
@@ -48,12 +49,14 @@ function inheritSettings(command: Command, parent: Command): Command {
 process.stdout.on('error', (error: NodeJS.ErrnoException) => process.exit(error.code === 'EPIPE' ? 0 : 2));
 
 let asJson = false;
+let namedDirectory: string | undefined;
 try {
   const program = await farmProgram();
   let reportConflicts: (() => Promise<void>) | undefined;
   let editedFarms: ReadonlySet<string> = new Set();
   program.hook('preAction', async (_program, command) => {
     asJson = command.opts()['json'] === true;
+    namedDirectory = program.opts<{ directory?: string }>().directory;
     if (quickCommands.includes(program.args[0] ?? '')) return;
     ({ editedFarms } = await import('../farm/edit/own-edits.ts'));
     await (await import('./preconditions.ts')).checkPreconditions(command, entries, features);
@@ -65,5 +68,9 @@ try {
   await reportConflicts?.();
 } catch (error) {
   process.stderr.write(asJson && !(error instanceof CommanderError) ? failureJson(error) : failureText(error));
+  if (!asJson && error instanceof FarmError && error.code !== 'farm.missing') {
+    const { directoryNote } = await import('./directory-note.ts');
+    process.stderr.write(directoryNote(error.hint ?? '', namedDirectory, process.stderr.isTTY));
+  }
   process.exitCode = exitStatus(error);
 }

@@ -22,6 +22,7 @@ import { unpackInitramfs } from '../image/boot/initramfs-compression.ts';
 import { imagesDirectory } from './config/directory.ts';
 import type { Farm, Network, Profile } from './config/farm.ts';
 import { Images } from './images/images.ts';
+import { makeImageHint } from './images/make-image-hint.ts';
 
 export const mediaKinds = ['usb', 'iso', 'floppy'] as const;
 export type MediaKind = (typeof mediaKinds)[number];
@@ -182,7 +183,11 @@ async function wholeDisc(farm: Farm, { server }: Network, profile: Profile): Pro
   const version = images.current(image);
   const root = version === undefined ? undefined : images.packedRoot(version);
   if (version === undefined || root === undefined)
-    throw new FarmError('media.image', `image ${image} is not built, or has no squashfs`, `farm image build ${image}`);
+    throw new FarmError(
+      'media.image',
+      `image ${image} is not built, or has no squashfs`,
+      makeImageHint(directory, image),
+    );
   const part = (name: string) => ({ from: join(imagesDirectory(directory), version, name) });
   const initramfs = await unpackInitramfs(part('initramfs').from);
   if (!['ram:medium', '/isofs.ko'].every((text) => initramfs.includes(text)))

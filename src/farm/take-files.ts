@@ -1,6 +1,7 @@
 // Implements `farm overlay take`: turns a node's changes below a path into overlay files.
 import { dirname } from 'node:path';
 import { FarmError } from '../base/errors.ts';
+import { quoted } from '../base/shell.ts';
 import { readTemplateFile } from '../overlay/template-file.ts';
 import type { OverlayFile } from '../tree/graft.ts';
 import { type Difference, differences } from '../tree/private/difference.ts';
@@ -119,7 +120,7 @@ function replacedBy(to: string, template: OverlayTemplate | undefined): string |
     throw new FarmError(
       'overlay.written',
       `${own.origin} is a template, which would be lost`,
-      `make the change there: farm overlay edit '${to}'`,
+      `make the change there: farm overlay edit ${quoted(to)}`,
     );
   }
   return own?.origin;
@@ -129,11 +130,7 @@ function replacedBy(to: string, template: OverlayTemplate | undefined): string |
 function refuseClash(overlay: readonly OverlayFile[], to: string, template: OverlayTemplate | undefined): void {
   const origin = overlay.find(({ path }) => path === Buffer.from(to).toString('latin1'))?.origin;
   if (origin === undefined || origin === template?.own?.origin || origin === template?.builtin?.origin) return;
-  throw new FarmError(
-    'overlay.written',
-    `${origin} already provides ${to}`,
-    'make the change there: farm overlay edit, with its name in quotes',
-  );
+  throw new FarmError('overlay.written', `${origin} already provides ${to}`, 'make the change in that file');
 }
 
 /** Simulates the new overlay, since a node-specific version would outrank a general one. */

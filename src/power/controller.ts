@@ -3,6 +3,7 @@ import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { FarmError, systemCode } from '../base/errors.ts';
 import { readInput } from '../base/files/read-input.ts';
+import { shellWord } from '../base/shell.ts';
 import type { IpmiPower, Power, RedfishPower } from './setting.ts';
 
 export interface Controller {
@@ -42,7 +43,7 @@ function passwordIn(path: string): string {
   let text: string;
   try {
     if ((statSync(path).mode & 0o077) !== 0)
-      throw new FarmError('power.password', `others may read the password in ${path}`, `chmod 600 ${path}`);
+      throw new FarmError('power.password', `others may read the password in ${path}`, `chmod 600 ${shellWord(path)}`);
     text = readInput(path).toString();
   } catch (error) {
     if (systemCode(error) !== 'ENOENT') throw error;

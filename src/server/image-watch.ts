@@ -3,12 +3,12 @@
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorMessage } from '../base/errors.ts';
-import { makeImageCommand } from '../base/installed/packages.ts';
 import type { Log } from '../base/log.ts';
 import { imagesDirectory } from '../farm/config/directory.ts';
 import { nextVersions, nodeIdChangeFindings } from '../farm/explain/id-changes.ts';
 import type { ImageProblems } from '../farm/images/image-faults.ts';
 import type { Images } from '../farm/images/images.ts';
+import { makeImageHint } from '../farm/images/make-image-hint.ts';
 import { CoalescingRunner } from '../farm/published/coalescing-runner.ts';
 import { imagesOf } from '../farm/published/file-owners.ts';
 import type { FollowedFarm, Published } from '../farm/published/live.ts';
@@ -86,7 +86,7 @@ export class ImageWatch {
     const inMemory = imagesOf(nodes.filter(({ profile }) => profile.root === 'ram'));
     for (const image of imagesOf(nodes).filter((name) => !faults.damaged.some((each) => each.image === name))) {
       const version = images.current(image);
-      const remedy = makeImageCommand(image);
+      const remedy = makeImageHint(this.live.directory, image);
       if (version === undefined && isUnreported(image)) log('warn', 'image.missing', { image, remedy });
       const lacksRoot = version !== undefined && inMemory.includes(image) && images.packedRoot(version) === undefined;
       if (lacksRoot && isUnreported(version)) log('warn', 'image.no-ram-root', { image, version, remedy });

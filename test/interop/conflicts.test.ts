@@ -58,7 +58,7 @@ describe('with a server', { timeout: 180_000 }, () => {
     const { status, stdout, stderr } = farm('image', 'use', `debian-13/${next}`);
     expect({ status, stdout }).toEqual({ status: 0, stdout: expect.stringMatching(/^image debian-13: .*\n$/) });
     expect(rowsOf(stderr)).toEqual(['n[1-2] /etc/a.conf']);
-    expect(stderr).toContain('farm private revert n[1-2] --conflicts');
+    expect(stderr).toContain("farm private revert 'n[1-2]' --conflicts");
     expect(JSON.parse(farm('status', '--json').stdout).conflicts).toEqual({
       nodes: 'n[1-2]',
       count: 1,
@@ -72,7 +72,7 @@ describe('with a server', { timeout: 180_000 }, () => {
     try {
       const problems = (await browser.open(browser.link)).getByRole('region', { name: 'Problems' });
       await problems.getByText("n[1-2]: the node's own version hides an update of /etc/a.conf").waitFor();
-      expect(await problems.textContent()).toContain('farm private keep n[1-2] --conflicts');
+      expect(await problems.textContent()).toContain("farm private keep 'n[1-2]' --conflicts");
       writeOverlay('b.conf');
       await problems.getByText("n3: the node's own version hides an update of /etc/b.conf").waitFor();
     } finally {

@@ -129,7 +129,7 @@ function visible(mounts: readonly Mount[]): readonly Mount[] {
 export function whyRootIsHidden(mounts: readonly Mount[]): string | undefined {
   const options = mounts.findLast(({ at }) => at === '/')?.options.split(',') ?? [];
   if (!options.includes('lowerdir=/run/farm/below') || options.includes('xino=on')) return undefined;
-  return 'its home has `root: ram` and an old image, whose files other nodes cannot see: run farm image build, and boot that node again';
+  return 'its home has `root: ram` and an old image, whose files other nodes cannot see: run farm image build IMAGE, and boot that node again';
 }
 
 /**

@@ -2,6 +2,7 @@
 import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { FarmError, systemCode, unlessError } from '../errors.ts';
+import { shellWord } from '../shell.ts';
 import { isWithin } from './paths.ts';
 
 /**
@@ -18,7 +19,7 @@ export function unmountedError(point: string): FarmError {
   return new FarmError(
     'disk.missing',
     `the disk of ${point} is not mounted, but /etc/fstab lists it`,
-    `mount ${point}; to continue without its files, give it the option noauto in /etc/fstab`,
+    `mount ${shellWord(point)}; to continue without its files, give it the option noauto in /etc/fstab`,
   );
 }
 

@@ -26,7 +26,7 @@ const maxDescriptors = 256;
 /** Precedes the interface name in FileDescriptorName= of a socket bound to an interface. */
 export const boundSocketPrefix = 'card.';
 
-const hint = 'regenerate the units: farm unit --sockets';
+const hint = 'regenerate the units: farm unit --install --sockets, with --user if the service has one';
 
 /**
  * Returns the sockets passed by systemd. Throws `FarmError` `sockets.passed` unless each is a bound IPv4 TCP or UDP

@@ -7,6 +7,7 @@ import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
 import { withPlainSpacing } from '../../base/files/plain-spacing.ts';
 import { readInput } from '../../base/files/read-input.ts';
 import type { Log } from '../../base/log.ts';
+import { shellWord } from '../../base/shell.ts';
 
 /** Each is a path or PEM text. The certificate may be followed by its issuer chain. */
 export interface TlsFiles {
@@ -114,7 +115,7 @@ function parseKey(key: string, source: string): KeyObject {
         ? `the key ${describeSource(source)} has a passphrase, which the server cannot prompt for`
         : `${describeSource(source)} is not a PEM private key: ${errorMessage(error)}`,
       isLocked
-        ? `remove the passphrase with: openssl pkey -in ${describeSource(source)} -out FILE`
+        ? `remove the passphrase with: openssl pkey -in ${shellWord(describeSource(source))} -out FILE`
         : 'use a file that begins with a line such as -----BEGIN PRIVATE KEY-----',
       error,
     );

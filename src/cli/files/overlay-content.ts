@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { Command } from 'commander';
 import { createTwoFilesPatch } from 'diff';
 import { FarmError } from '../../base/errors.ts';
+import { shellWord } from '../../base/shell.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { overlayDirectory } from '../../farm/config/directory.ts';
 import { type Node, tagClient } from '../../farm/config/farm.ts';
@@ -49,7 +50,7 @@ export function overlayShow(): Command {
         throw new FarmError(
           'overlay.missing',
           `no overlay gives ${node.name} the file ${path}`,
-          `the node uses the image's file, if any: farm explain ${node.name} /${path}`,
+          `the node uses the image's file, if any: farm explain ${node.name} ${shellWord(`/${path}`)}`,
         );
       }
       process.stdout.write(fileBytes(found));

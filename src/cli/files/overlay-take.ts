@@ -3,6 +3,7 @@ import { rmSync } from 'node:fs';
 import { Command } from 'commander';
 import { FarmError } from '../../base/errors.ts';
 import { printable } from '../../base/printable.ts';
+import { shellWord } from '../../base/shell.ts';
 import { overlayDirectory } from '../../farm/config/directory.ts';
 import type { NodeFile } from '../../farm/explain/node-file.ts';
 import { type OverlayTarget, writeOverlayFile } from '../../farm/own-overlay.ts';
@@ -43,7 +44,7 @@ export function overlayTake(): Command {
         console.log(written);
       }
       console.log(
-        `${from} keeps its own copy, until its next boot finds it unchanged; to remove it now, run: farm private revert ${from} ${printable(path.startsWith('/') ? path : `/${path}`)}`,
+        `${from} keeps its own copy, until its next boot finds it unchanged; to remove it now, run: farm private revert ${from} ${shellWord(printable(path.startsWith('/') ? path : `/${path}`))}`,
       );
     });
 }

@@ -1,11 +1,11 @@
 // farm image list: shows all image versions and the nodes that boot or still need each.
 
 import { Command } from 'commander';
-import { makeImageCommand } from '../../base/installed/packages.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import type { Farm } from '../../farm/config/farm.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
 import { bootsNext, type ImageUses, usesOf, type VersionUses } from '../../farm/images/image-uses.ts';
+import { makeImageHint } from '../../farm/images/make-image-hint.ts';
 import { findImage, type StoredImage, type StoredVersion, storedImages } from '../../farm/images/stored-images.ts';
 import { farmDirectory } from '../options.ts';
 import { type JsonOption, report } from '../report.ts';
@@ -63,8 +63,12 @@ function describeVersion(
 }
 
 function listText(images: readonly StoredImage[], rows: readonly VersionRow[], farm: Farm, all: boolean): string {
+  const { directory } = farm;
+  const first = (farm.nodes[0]?.profile ?? farm.profiles[0])?.image ?? 'debian-13';
   const lines =
-    rows.length === 0 ? `No image yet. Build one with: ${makeImageCommand()}\n` : table([heading, ...rows.map(row)]);
+    rows.length === 0
+      ? `No image yet. Make one with: ${makeImageHint(directory, first)}\n`
+      : table([heading, ...rows.map(row)]);
   const wanted = new Set(farm.nodes.map(({ profile }) => profile.image));
   const notes = [
     ...images.flatMap(({ name, busy }) =>
@@ -82,7 +86,7 @@ function listText(images: readonly StoredImage[], rows: readonly VersionRow[], f
       .filter((name) => all && rows.length > 0 && !images.some((image) => image.name === name))
       .map(
         (name) =>
-          `${name}: this image is not built, but ${foldNames(bootsNext(farm, name))} would boot it; run: ${makeImageCommand(name)}`,
+          `${name}: this image is not built, but ${foldNames(bootsNext(farm, name))} would boot it; run: ${makeImageHint(directory, name)}`,
       ),
   ];
   return `${lines}${notes.length === 0 ? '' : `\n${notes.join('\n')}\n`}`;

@@ -1,7 +1,10 @@
 // farm image: parent of the image commands, and `build`.
 import { Command } from 'commander';
+import { FarmError } from '../../base/errors.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { otherImageFindings } from '../../farm/explain/other-images.ts';
+import { hasRecipe, makeImageHint } from '../../farm/images/make-image-hint.ts';
+import { storedImages } from '../../farm/images/stored-images.ts';
 import { buildWithProgress } from '../build-image.ts';
 import { farmDirectory } from '../options.ts';
 import { printWarnings } from '../print-warnings.ts';
@@ -21,6 +24,7 @@ export function imageCommand(): Command {
     .option('--sign', "sign with the farm's image key, creating it if needed; all later builds are signed too")
     .action(async (recipe: string, { sign = false, kernel }: { sign?: boolean; kernel?: string }, command: Command) => {
       const directory = farmDirectory(command);
+      requireRecipe(directory, recipe);
       const unreached = command.args.length === 0 ? otherImageFindings(loadFarm(directory), recipe) : [];
       // Before the build, so that it can be interrupted, and again where its output does not bury them.
       printWarnings(unreached);
@@ -47,4 +51,14 @@ export function imageCommand(): Command {
   ];
   for (const part of subcommands) command.addCommand(part);
   return command;
+}
+
+/** Explains that an image of this farm has no recipe. The build reports any other unknown name. */
+function requireRecipe(directory: string, name: string): void {
+  if (hasRecipe(directory, name) || !storedImages(directory).some((image) => image.name === name)) return;
+  throw new FarmError(
+    'recipe.missing',
+    `there is no recipe ${name}: that image was imported, copied, or built from a recipe elsewhere`,
+    `to make it again, run: ${makeImageHint(directory, name)}`,
+  );
 }

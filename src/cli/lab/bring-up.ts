@@ -5,6 +5,7 @@ import { join, relative } from 'node:path';
 import { Option } from 'commander';
 import type { Mac } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
+import { shellWord } from '../../base/shell.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { imagesDirectory, labDirectory } from '../../farm/config/directory.ts';
 import type { Network, Node } from '../../farm/config/farm.ts';
@@ -156,7 +157,7 @@ async function ensureNodes(directory: string, count: number | undefined): Promis
 export function labUsageHints(directory: string, lab: Lab): string {
   const [first = 'n1'] = lab.machines;
   const here = relative(process.cwd(), directory);
-  const farm = `${commandName()} -C ${here.startsWith('..') ? directory : here || '.'}`;
+  const farm = `${commandName()} -C ${shellWord(here.startsWith('..') ? directory : here || '.')}`;
   return table([
     [`  ${farm} status`, 'show node status'],
     [`  ${farm} lab console ${first}`, 'attach to the console, as root if the profile allows it (detach: Ctrl-])'],

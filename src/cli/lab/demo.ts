@@ -5,6 +5,7 @@ import { join, resolve } from 'node:path';
 import { Command } from 'commander';
 import { systemClock } from '../../base/clock.ts';
 import { FarmError } from '../../base/errors.ts';
+import { shellWord } from '../../base/shell.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { imagesDirectory, labDirectory } from '../../farm/config/directory.ts';
 import type { FarmStatus } from '../../farm/machines/status.ts';
@@ -45,7 +46,11 @@ async function demo(options: DemoOptions): Promise<void> {
   const started = Date.now();
   openDemoFarm(directory);
   if (findLab(labDirectory(directory)) !== undefined) {
-    throw new FarmError('lab.running', 'the demo is running already', `stop it with: farm -C ${directory} lab down`);
+    throw new FarmError(
+      'lab.running',
+      'the demo is running already',
+      `stop it with: farm -C ${shellWord(directory)} lab down`,
+    );
   }
   const hasServerVm = await announceWay();
   if (options.rebuild === true || !existsSync(join(imagesDirectory(directory), image, 'current'))) {

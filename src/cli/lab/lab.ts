@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { FarmError } from '../../base/errors.ts';
+import { shellWord } from '../../base/shell.ts';
 import { labDirectory } from '../../farm/config/directory.ts';
 import { attachConsole } from '../../lab/console.ts';
 import { findLab, type Lab } from '../../lab/lab.ts';
@@ -107,7 +108,7 @@ export function labCommand(): Command {
           const lab = runningLab(directory(command));
           await saveLab(lab, directory(command), to);
           if (options.down === true) await lab.down();
-          console.log(`saved; start it with: ${commandName()} lab resume ${to} DIRECTORY`);
+          console.log(`saved; start it with: ${commandName()} lab resume ${shellWord(to)} DIRECTORY`);
         }),
     )
     .addCommand(

@@ -1,4 +1,6 @@
 // Reports added nodes, for `farm add-node` and `farm node import`.
+
+import { shellWord } from '../../base/shell.ts';
 import { identityText } from '../../farm/config/farm.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
 import type { AddedNodes } from '../../farm/edit/add-nodes.ts';
@@ -14,6 +16,6 @@ export function printAdded(directory: string, edited: AddedNodes): void {
   if (inheriting.length === 0) return;
   const names = foldNames(inheriting);
   process.stderr.write(
-    `${names}: inherits the files of a former node of this name; if it is another machine: farm private wipe ${names}\n`,
+    `${names}: inherits the files of a former node of this name; if it is another machine: farm private wipe ${shellWord(names)}\n`,
   );
 }

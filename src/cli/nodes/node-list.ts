@@ -28,7 +28,7 @@ export function nodeList(): Command {
       const nodes = chosenOrAllNodes(options, sets)(farm);
       report(options, nodes.map(summary), () => {
         if (options.fold === true) return `${foldNames(nodes.map(({ name }) => name))}\n`;
-        if (farm.nodes.length === 0) return 'No nodes yet. Add one with: farm add-node <mac>\n';
+        if (farm.nodes.length === 0) return 'No nodes yet. Add one with: farm add-node MAC\n';
         if (nodes.length === 0) return 'No nodes match the selection.\n';
         return table([['NODE', 'ID', 'ADDRESS', 'MACHINE', 'PROFILE', 'TAGS'], ...nodes.map(listRow)]);
       });

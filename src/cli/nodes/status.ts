@@ -62,7 +62,7 @@ function statusText(status: FarmStatus, now: number, paragraphs: readonly Paragr
     lines.push(
       `Damaged records were skipped: ${damaged}${more.length > 0 ? ` (and ${more.length} more lines)` : ''}\n\n`,
     );
-  if (status.nodes.length === 0) lines.push('No nodes yet. Add one with: farm add-node <mac>\n');
+  if (status.nodes.length === 0) lines.push('No nodes yet. Add one with: farm add-node MAC\n');
   else {
     const rows = status.nodes.map((node) => {
       const { name, id, address, mac = '', stage, lastSeen, detail = '' } = node;

@@ -50,6 +50,7 @@ import { passwordFindings } from '../../farm/users/password-findings.ts';
 import type { Feature } from '../../feature.ts';
 import { packProgram } from '../../image/boot/boot-pack.ts';
 import type { DamagedImage } from '../../image/manifest.ts';
+import { directoryNote } from '../directory-note.ts';
 import { conflictSummary } from '../farm-conflicts.ts';
 import { fetchStatus } from '../farm-status.ts';
 import { farmDirectory } from '../options.ts';
@@ -78,7 +79,7 @@ export function doctorCommand(features: readonly Feature[]): Command {
       const farm = loadFarm(directory);
       const ofDisks = await checkDiskActivity(directory);
       if (ofDisks.some(({ state }) => state === 'bad')) {
-        reportFindings(options, [...ofDisks, skippedFinding]);
+        reportFindings(command, options, [...ofDisks, skippedFinding]);
         process.exitCode = 1;
         return;
       }
@@ -121,7 +122,7 @@ export function doctorCommand(features: readonly Feature[]): Command {
       ];
       for (const check of await loadParts(features.map(({ doctor }) => doctor)))
         findings.push(...(await check({ farm, status, facts })));
-      reportFindings(options, findings);
+      reportFindings(command, options, findings);
       if (findings.some(({ state, mayStopEveryBoot }) => state === 'bad' || mayStopEveryBoot)) process.exitCode = 1;
     });
 }
@@ -164,8 +165,10 @@ function storageFindings(farm: Farm, hasAccounts: boolean): readonly Finding[] {
   return [...findings, ...homeFindings(withAccounts(farm)), ...historyFindings(farm)];
 }
 
-function reportFindings(options: JsonOption, findings: readonly Finding[]): void {
-  report(options, findings.map(findingJson), () => findingsText(findings));
+function reportFindings(command: Command, options: JsonOption, findings: readonly Finding[]): void {
+  const hints = findings.map(({ hint }) => hint ?? '').join('\n');
+  const note = directoryNote(hints, command.optsWithGlobals<{ directory?: string }>().directory, process.stdout.isTTY);
+  report(options, findings.map(findingJson), () => findingsText(findings) + note);
 }
 
 function findingsText(findings: readonly Finding[]): string {

@@ -193,8 +193,8 @@ function printNextSteps(image: string | undefined, remaining: readonly string[])
   const first = [...(install === undefined ? [] : [install]), ...remaining];
   console.log(
     image === undefined
-      ? "next: farm add-node <mac>, or farm add-node --discover <count>; in the farm's directory"
-      : `next: ${makeImageCommand(image === defaultImage ? undefined : image)}, farm add-node <mac>; both in the farm's directory`,
+      ? "next: farm add-node MAC, or farm add-node --discover COUNT; in the farm's directory"
+      : `next: ${makeImageCommand(image === defaultImage ? undefined : image)}, farm add-node MAC; both in the farm's directory`,
   );
   if (first.length > 0) console.log(`and to serve real PCs:\n${first.map((line) => `  ${line}`).join('\n')}`);
 }

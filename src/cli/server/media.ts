@@ -1,6 +1,7 @@
 // farm media: creates boot media for machines that cannot netboot, or would reach another server.
 import { Argument, Command, Option } from 'commander';
 import { FarmError } from '../../base/errors.ts';
+import { shellWord } from '../../base/shell.ts';
 import { shimRisk } from '../../boot/loader-choice.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { type MediaKind, makeMedium, mediaKinds, mediumHasShim } from '../../farm/media.ts';
@@ -56,7 +57,9 @@ export function mediaCommand(): Command {
         process.stdout.write(`${path}\n`);
         if (embeddedProfile !== undefined) process.stderr.write(secureBootNote(mediumHasShim(farm, embeddedProfile)));
         if (kind !== 'iso')
-          process.stderr.write(`write it to the whole device: dd if=${path} of=/dev/DEVICE bs=1M conv=fsync\n`);
+          process.stderr.write(
+            `write it to the whole device: dd if=${shellWord(path)} of=/dev/DEVICE bs=1M conv=fsync\n`,
+          );
       },
     );
 }

@@ -121,7 +121,7 @@ async function serve(
   if (unclaimed.length > 0)
     log('warn', 'serve.sockets-untaken', {
       sockets: unclaimed,
-      remedy: 'regenerate the units: farm unit --sockets',
+      remedy: 'regenerate the units: farm unit --install --sockets, with --user if the service has one',
     });
   log('info', 'serve.ready', { sockets: server.sockets, pid: process.pid });
   await notifyReady(notify, `ready, on ${server.sockets.length} sockets`).catch(async (error: unknown) => {

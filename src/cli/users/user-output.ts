@@ -83,7 +83,7 @@ export function printSlips(farm: Farm, generated: ReadonlyMap<string, string>): 
     return `\n  ${heading}\n  login:     ${user.name}\n  password:  ${generated.get(user.name)}\n\n`;
   });
   process.stdout.write(`${cutLine}${slips.join(cutLine)}${cutLine}`);
-  printNotice('passwords are shown only this once; for a lost one: farm user passwd NAME');
+  printNotice('passwords are shown only this once; for a lost one: farm user passwd --make-password LOGIN');
 }
 
 export function printNotice(text: string): void {

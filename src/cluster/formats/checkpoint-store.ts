@@ -39,7 +39,7 @@ export function noCheckpoint(id: JobId): FarmError {
   return new FarmError(
     'checkpoint.none',
     `there is no checkpoint of job ${id}`,
-    'create one with farm job checkpoint, or periodically with mosrun -A MINUTES',
+    'create one with farm job checkpoint ID, or periodically with mosrun -A MINUTES',
   );
 }
 

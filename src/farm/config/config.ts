@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { FarmError, systemCode } from '../../base/errors.ts';
 import { readInput } from '../../base/files/read-input.ts';
 import { decodeLossless } from '../../base/lossless-text.ts';
+import { shellWord } from '../../base/shell.ts';
 import { readYaml } from '../../base/yaml/file.ts';
 import { withYamlSpacing } from '../../base/yaml/spacing.ts';
 import { configFile } from './directory.ts';
@@ -37,7 +38,7 @@ export function loadFarm(directory: string): Farm {
     throw new FarmError(
       'farm.missing',
       `there is no ${configFile} in ${directory}`,
-      'make a farm there with: farm init',
+      `make a farm there with: farm init ${shellWord(directory)}`,
       error,
     );
   }

@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
+import { shellWord } from '../../base/shell.ts';
 
 export const configFile = 'farm.yaml';
 
@@ -15,7 +16,7 @@ export function findFarmDirectory(explicit: string | undefined, environment: str
     throw new FarmError(
       'farm.missing',
       `there is no ${configFile} in ${directory}`,
-      `make a farm there with: farm init ${named}`,
+      `make a farm there with: farm init ${shellWord(named)}`,
     );
   }
   for (let at = resolve(cwd); ; at = dirname(at)) {
@@ -26,7 +27,7 @@ export function findFarmDirectory(explicit: string | undefined, environment: str
   throw new FarmError(
     'farm.missing',
     `no ${configFile} here or in any directory above`,
-    'make a farm with: farm init, or name one with -C DIR or FARM_DIR',
+    'name the farm with -C DIR or FARM_DIR, or make one with: farm init DIR',
   );
 }
 
@@ -35,7 +36,7 @@ function refuseStandby(directory: string): void {
     throw new FarmError(
       'farm.missing',
       `${directory} is a standby, which only keeps a copy of the farm`,
-      'see its copy with: farm standby status',
+      `see its copy with: farm -C ${shellWord(directory)} standby status`,
     );
 }
 

@@ -138,7 +138,7 @@ function leftoverDataError(names: readonly string[]): FarmError {
   return new FarmError(
     'node.kept',
     `the private files of a removed node are still stored under the name ${foldNames(names)}`,
-    'delete them first: farm private wipe',
+    `delete them first: farm private wipe ${names.join(' ')}`,
   );
 }
 

@@ -1,15 +1,17 @@
 // Describes the files that both a node and its image have changed, for `farm doctor` and the web UI. Pure.
 import { printable } from '../../base/printable.ts';
+import { shellWord } from '../../base/shell.ts';
 import { unfoldNames } from '../config/host-range.ts';
 import type { ConflictSummary, ShownConflict } from '../machines/conflict-summary.ts';
 import type { NodeFinding } from './doctor-nodes.ts';
 
 /** Returns the commands that show and end all conflicts of a node range, each after its purpose. */
 export function conflictCommands(nodes: string): readonly (readonly [purpose: string, command: string])[] {
+  const word = shellWord(nodes);
   return [
-    ['see the differences', `farm private conflicts ${nodes} --diff`],
-    ["take the image's version", `farm private revert ${nodes} --conflicts`],
-    ["keep the node's version", `farm private keep ${nodes} --conflicts`],
+    ['see the differences', `farm private conflicts ${word} --diff`],
+    ["take the image's version", `farm private revert ${word} --conflicts`],
+    ["keep the node's version", `farm private keep ${word} --conflicts`],
   ];
 }
 
@@ -33,7 +35,7 @@ export function conflictFindings(summary: ConflictSummary): readonly NodeFinding
       : [finding(summary.nodes, `some of ${summary.nodes} have other conflicts, ${others} in all`)]),
     ...summary.unchecked.map(({ nodes, error }) => ({
       ...finding(nodes, `${nodes} could not be checked: ${printable(error)}`),
-      hint: `for details, run: farm private conflicts ${nodes}`,
+      hint: `for details, run: farm private conflicts ${shellWord(nodes)}`,
     })),
   ];
 }

@@ -3,6 +3,7 @@
 import { basename } from 'node:path';
 import { isWithin } from '../../base/files/paths.ts';
 import { packageNames } from '../../base/installed/packages.ts';
+import { quoted } from '../../base/shell.ts';
 import { hasProgram, networkServiceOf, packageManagerOf } from '../../image/fitting/traits.ts';
 import { bootBond } from '../config/devices/interfaces.ts';
 import type { Farm, Profile } from '../config/farm.ts';
@@ -111,7 +112,7 @@ function* replacedTemplates(farm: Farm, profiles: readonly Profile[], { good }: 
       yield {
         check: key,
         message: `${own.origin} replaces the built-in file, and lacks its lines for \`${key}\``,
-        hint: `take them from: farm overlay diff '${own.path}'`,
+        hint: `take them from: farm overlay diff ${quoted(own.path)}`,
       };
   }
 }

@@ -1,5 +1,6 @@
 // `farm doctor` checks for saturated and stalled disks, and for NFS processes that hang. Pure.
 import { resolve } from 'node:path';
+import { shellWord } from '../../base/shell.ts';
 import type { DiskActivity, ServedDisk } from '../disks/activity.ts';
 import type { Finding } from './finding.ts';
 
@@ -29,7 +30,7 @@ function stalledFinding({ device, directories, stalledSeconds }: ServedDisk, far
     check: `disk ${device}`,
     state: 'bad',
     message: `the disk with ${directories.join(', ')} has kept nodes waiting for ${Math.floor(stalledSeconds)} s; it may be frozen or failing`,
-    hint: `look for disk errors with dmesg; if a snapshot has left the disk frozen, run: fsfreeze --unfreeze ${path}`,
+    hint: `look for disk errors with dmesg; if a snapshot has left the disk frozen, run: fsfreeze --unfreeze ${shellWord(path)}`,
   };
 }
 

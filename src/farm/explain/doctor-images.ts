@@ -1,7 +1,8 @@
-// Checks that the images of farm.yaml have something to boot, for `farm doctor`. Pure.
-import { makeImageCommand } from '../../base/installed/packages.ts';
+// Checks that the images of farm.yaml have something to boot, for `farm doctor`.
+
 import type { DamagedImage } from '../../image/manifest.ts';
 import type { Farm } from '../config/farm.ts';
+import { makeImageHint } from '../images/make-image-hint.ts';
 import { bootingProfiles } from './booting-nodes.ts';
 import type { Finding } from './finding.ts';
 
@@ -26,7 +27,7 @@ export function imageFindings(farm: Farm, facts: ImageFacts): readonly Finding[]
     const damage = damagedImages.find((each) => each.image === image);
     if (damage !== undefined) return { check, state: 'bad', message: damage.error, hint: damage.hint };
     if (!builtImages.has(image)) {
-      const hint = makeImageCommand(image) + otherwise;
+      const hint = makeImageHint(farm.directory, image) + otherwise;
       return profiles.length > 0
         ? { check, state: 'bad', message: 'the image is not built, so its nodes have nothing to boot', hint }
         : { check, state: 'warn', message: 'the image is not built, but no node uses it yet', hint };
@@ -36,7 +37,7 @@ export function imageFindings(farm: Farm, facts: ImageFacts): readonly Finding[]
         check,
         state: 'bad',
         message: 'the image has no squashfs, so nodes with `root: ram` have nothing to boot',
-        hint: `${makeImageCommand(image)}; or write \`root: nfs\` in farm.yaml`,
+        hint: `${makeImageHint(farm.directory, image)}; or write \`root: nfs\` in farm.yaml`,
       };
     return { check, state: 'ok', message: 'built' };
   });

@@ -1,5 +1,6 @@
 // Finds nodes that need attention, for `farm doctor` and the web UI. Pure.
 
+import { shellWord } from '../../base/shell.ts';
 import { slowLinkWarning } from '../../cluster/messages/server/report.ts';
 import { foldNames } from '../config/host-range.ts';
 import type { FarmStatus } from '../machines/status.ts';
@@ -67,7 +68,7 @@ function problemOf(
   if (unit !== undefined)
     return {
       message: `these services have failed: ${[unit, ...more].join(', ')}`,
-      hint: `to see why, run on the node: systemctl status ${unit}`,
+      hint: `to see why, run on the node: systemctl status ${shellWord(unit)}`,
     };
   const slow = slowLinkWarning(agent);
   if (slow !== undefined)

@@ -1,8 +1,11 @@
 // The `farm doctor` checks: turns server facts into findings with hints. Pure.
 
+import { join } from 'node:path';
 import { takenPortHint } from '../../base/network/bind-error.ts';
 import type { Route } from '../../base/network/route-lookup.ts';
+import { shellWord } from '../../base/shell.ts';
 import { httpPortAdvice, httpsPortAdvice } from '../../boot/http/port-advice.ts';
+import { stateDirectory } from '../config/directory.ts';
 import type { Farm, Network } from '../config/farm.ts';
 import { configWarnings } from '../config/warnings.ts';
 import type { OverlayProblem } from '../published/farm-overlay.ts';
@@ -100,7 +103,7 @@ export function diagnose(farm: Farm, facts: ServerFacts): readonly Finding[] {
     ...serverUsers(farm, facts),
     checkFreeSpace(facts),
     ...facts.fullSharedPaths.map(fullSharedPath),
-    checkKeyMode(facts),
+    checkKeyMode(farm, facts),
     checkClock(facts),
   ];
 }
@@ -195,7 +198,7 @@ function nodes({ nodes: all, unknown }: Farm): readonly Finding[] {
       check: 'nodes',
       state: 'warn',
       message: 'the farm has no nodes yet',
-      hint: 'add a PC with farm add-node <mac>, or find new PCs with farm add-node --discover 10',
+      hint: 'add a PC with farm add-node MAC, or find new PCs with farm add-node --discover 10',
     },
   ];
 }
@@ -277,13 +280,13 @@ function fullSharedPath({ path, writableBytes }: FullSharedPath): Finding {
   };
 }
 
-function checkKeyMode({ keyMode }: ServerFacts): Finding {
+function checkKeyMode({ directory }: Farm, { keyMode }: ServerFacts): Finding {
   if ((keyMode & 0o077) === 0) return { check: 'key', state: 'ok', message: 'only its owner can read state/key' };
   return {
     check: 'key',
     state: 'bad',
     message: `others can read state/key (mode ${keyMode.toString(8)}), and anyone who has this key can forge the farm's file handles and messages`,
-    hint: 'chmod 600 state/key',
+    hint: `chmod 600 ${shellWord(join(stateDirectory(directory), 'key'))}`,
   };
 }
 

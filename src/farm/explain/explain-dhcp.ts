@@ -15,6 +15,7 @@ import { cidrText, type Farm, type Network, type Node } from '../config/farm.ts'
 import { type IdentityKind, identifyNode } from '../config/places.ts';
 import { durationText } from '../config/quantities.ts';
 import type { Registry } from '../config/registry.ts';
+import { makeImageHint } from '../images/make-image-hint.ts';
 import { bootKinds, bootRows, type ExplainedBootFile, type ExplainedOption, optionRows } from './explain-reply.ts';
 
 /** A machine as described by the user. Without a relay, assumes its own network or the first directly attached one. */
@@ -87,10 +88,9 @@ export function explainDhcp(farmContext: ExplainContext, query: DhcpQuery): Dhcp
     ],
   };
   const system = ask(query.firmware ?? 'bios', 'system');
-  const boot =
-    decisive.kind === 'reply' || reason === 'no-boot-file'
-      ? bootRows(answers, node !== undefined && plan(node) === undefined)
-      : [];
+  const lacksImage = node !== undefined && plan(node) === undefined;
+  const imageHint = lacksImage ? makeImageHint(farm.directory, node.profile.image) : undefined;
+  const boot = decisive.kind === 'reply' || reason === 'no-boot-file' ? bootRows(answers, imageHint) : [];
   if (decisive.kind === 'silence' || host === undefined || network === undefined) {
     return { verdict: reason === 'registering' ? 'register' : 'silence', ...common, options: [], boot };
   }

@@ -3,7 +3,6 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
-import { makeImageCommand } from '../../base/installed/packages.ts';
 import { didYouMean } from '../../base/validation-errors.ts';
 import { PrivateState } from '../../tree/private/private-state.ts';
 import { lastVersion, readPrivateOver } from '../../tree/private/read-private.ts';
@@ -13,6 +12,7 @@ import { type Node, tagClient } from '../config/farm.ts';
 import { requireOwnDisks } from '../disks/missing.ts';
 import { imageHistory } from '../images/image-history.ts';
 import { Images, type ImageVersion } from '../images/images.ts';
+import { makeImageHint } from '../images/make-image-hint.ts';
 import type { Published } from '../published/live.ts';
 import { type Layers, rootLayerObject } from './explain-layers.ts';
 import { explainPath, type MountLookup, type PathExplanation } from './explain-path.ts';
@@ -73,7 +73,7 @@ export function nodeRoot(
     throw new FarmError(
       'image.missing',
       `image ${missing} of ${node.name} is not there`,
-      `build it: ${makeImageCommand(node.profile.image)}`,
+      `make it with: ${makeImageHint(farm.directory, node.profile.image)}`,
     );
   }
   const client = { ...tagClient(farm, node), ...(user === undefined ? {} : { user }) };

@@ -141,15 +141,18 @@ export function bootKinds(firmware: DiscoveringFirmware | undefined): readonly B
   return known.length > 0 ? known : [{ client: firmware, firmware, loader: 'rom' }];
 }
 
-/** Returns each client type's boot file or refusal reason, as one row if all are equal. */
+/**
+ * Returns each client type's boot file or refusal reason, as one row if all are equal. `imageHint` says how to make the
+ * node's image, if that is missing.
+ */
 export function bootRows(
   answers: readonly { readonly client: string; readonly answer: DhcpDecision }[],
-  isUnbuilt: boolean,
+  imageHint: string | undefined,
 ): readonly ExplainedBootFile[] {
   const rows = answers.map(({ client, answer }): ExplainedBootFile => {
     const { file, detail = 'nothing to boot' } = answer.exchange;
     if (answer.kind === 'silence' || file === undefined)
-      return { client, how: isUnbuilt ? `${detail} (farm image build)` : detail };
+      return { client, how: imageHint === undefined ? detail : `${detail} (${imageHint})` };
     return { client, file, how: /^https?:/.test(file) ? 'by HTTP' : `by TFTP from ${answer.packet.siaddr}` };
   });
   const [first] = rows;

@@ -1,9 +1,8 @@
 // Names the nodes that a build of the default image does not reach.
-import { isRecipePath, recipeNames } from '../../image/recipe.ts';
 import type { Farm } from '../config/farm.ts';
 import { foldNames } from '../config/host-range.ts';
 import { bootsNext, profilesUsingImage } from '../images/image-uses.ts';
-import { recipeIn } from '../images/own-recipes.ts';
+import { hasRecipe } from '../images/make-image-hint.ts';
 import { imagesOf } from '../published/file-owners.ts';
 import type { Finding } from './finding.ts';
 
@@ -20,14 +19,13 @@ export function otherImageFindings(
       const who = hasNodes
         ? foldNames(bootsNext(farm, image))
         : `profile ${profilesUsingImage(farm, image).join(', ')}`;
-      const hasRecipe = recipeNames().includes(image) || isRecipePath(recipeIn(farm.directory, image));
       return {
         check: `image ${image}`,
         state: 'warn',
         message: `without a recipe, this command builds ${built}, so it does not update ${image}, the image of ${who}`,
-        hint: hasRecipe
+        hint: hasRecipe(farm.directory, image)
           ? `to update it: farm image build ${image}`
-          : `to update it, name the path of ${image}.yaml, or repeat farm image import ${image}`,
+          : `to update it, name the path of ${image}.yaml, or repeat farm image import ${image} SOURCE`,
       };
     });
 }

@@ -5,8 +5,10 @@ import { FarmError, systemCode } from '../../base/errors.ts';
 import { refuseMounts } from '../../base/files/remove-tree.ts';
 import { syncDirectory } from '../../base/journal/journal.ts';
 import { run } from '../../base/processes.ts';
+import { shellWord } from '../../base/shell.ts';
 import { makeCurrent, openBuildDirectory, publish, removeBuild } from '../../image/publish.ts';
 import { imagesDirectory } from '../config/directory.ts';
+import { foldNames } from '../config/host-range.ts';
 import { type ImageUses, nodeReasons, planRetention, usesOf, type VersionRetention } from './image-uses.ts';
 import { findImage, findVersion, manifestOf, newImageName, type StoredVersion } from './stored-images.ts';
 
@@ -218,9 +220,10 @@ function assertUnusedByNodes(versions: readonly string[], uses: ImageUses, force
   for (const version of versions) {
     const reasons = nodeReasons(usesOf(uses, version));
     if (reasons.length === 0) continue;
+    const { running, written } = usesOf(uses, version);
     const hint =
-      'restart these nodes with another version, or delete their private files: farm ' +
-      'private wipe; with --force, running nodes lose their root';
+      'restart these nodes with another version, or switch them off and delete their private files: ' +
+      `farm private wipe ${shellWord(foldNames([...running, ...written]))}; with --force, running nodes lose their root`;
     throw new FarmError('image.used', `image ${version} is needed: ${reasons.join('; ')}`, hint);
   }
 }

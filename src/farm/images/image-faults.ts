@@ -9,6 +9,7 @@ import type { OverlayFile } from '../../tree/graft.ts';
 import { imagesDirectory } from '../config/directory.ts';
 import type { OverlayProblem } from '../published/farm-overlay.ts';
 import { Images, type ImageVersion } from './images.ts';
+import { makeImageHint } from './make-image-hint.ts';
 
 export interface ImageCheck {
   readonly directory: string;
@@ -49,7 +50,7 @@ export function imageFaults({ directory, names, overlay }: ImageCheck): ImagePro
       damaged.push({
         image,
         error: errorMessage(error),
-        hint: `build or import it again (farm image build ${image}), or go back: farm image rollback ${image}`,
+        hint: `go back to its previous version, if any: farm image rollback ${image}; or make it again: ${makeImageHint(directory, image)}`,
       });
     }
   }

@@ -2,6 +2,7 @@
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError, unlessError } from '../../base/errors.ts';
+import { shellWord } from '../../base/shell.ts';
 import { didYouMean } from '../../base/validation-errors.ts';
 import { type ImageManifest, readManifest } from '../../image/manifest.ts';
 import { findUnfinishedBuilds, linkedVersion } from '../../image/publish.ts';
@@ -113,7 +114,10 @@ export function findImage(farm: string, name: string): StoredImage {
   const image = images.find((each) => each.name === name);
   if (image !== undefined) return image;
   const names = images.map((each) => each.name);
-  const hint = names.length === 0 ? 'build one: farm image build' : `the images are: ${names.join(', ')}`;
+  const hint =
+    names.length === 0
+      ? `there are none yet; to build this one, run: farm image build ${shellWord(name)}`
+      : `the images are: ${names.join(', ')}`;
   throw new FarmError('image.unknown', `there is no image ${name}${didYouMean(name, names)}`, hint);
 }
 

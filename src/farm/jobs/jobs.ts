@@ -82,7 +82,8 @@ async function executeCommand(
     );
   switch (command.ask) {
     case 'checkpoint':
-      if (!known) throw new FarmError('job.lost', `job ${found.id} does not run`, 'farm job restart restores it');
+      if (!known)
+        throw new FarmError('job.lost', `job ${found.id} does not run`, `farm job restart ${found.id} restores it`);
       return {
         job: found.id,
         ...readCheckpointSummary(await ask(home, { ask: 'checkpoint', job: found.id }, actionTimeoutMs)),
@@ -97,7 +98,7 @@ async function executeCommand(
         throw new FarmError(
           'job.lost',
           `job ${found.id} does not run, so nothing takes ${command.signal}`,
-          'farm job kill without --signal removes its checkpoints',
+          `farm job kill ${found.id}, without --signal, removes its checkpoints`,
         );
       else await storeOf(farm()).remove(checkpointKeyOf(found));
       return { job: found.id, done: known ? 'told' : 'removed' };
@@ -137,7 +138,7 @@ async function restoreLostJob(
   { farm, up, ask }: JobsOptions,
 ): Promise<JobRestarted> {
   if (found.state === 'ended')
-    throw new FarmError('job.ended', `job ${found.id} has ended`, 'farm job show has its status');
+    throw new FarmError('job.ended', `job ${found.id} has ended`, `farm job show ${found.id} has its status`);
   const all = up();
   const node = to === undefined ? farm().nodes.find(({ name }) => all.has(name)) : nodeNamed(farm(), to);
   if (node === undefined) throw new FarmError('node.down', 'no node is up', 'farm status shows them');

@@ -35,7 +35,9 @@ function parseRecord(path: string, text: string | undefined): Map<string, readon
     return text === undefined ? new Map() : readJson(text, readRecord);
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
-    const hint = 'get it back with farm restore, or delete it; farm then forgets which keys were revoked until now';
+    const hint =
+      'delete it, and get it back with: farm restore state/given-lines.json; ' +
+      'without it, farm forgets which keys were revoked until now';
     throw new FarmError('private.given-lines', `${path} is damaged`, hint, error);
   }
 }

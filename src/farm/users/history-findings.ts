@@ -1,6 +1,7 @@
 // `farm doctor` checks for readable password hashes, uids that were given twice, half-erased users and a damaged history.
 import { join } from 'node:path';
 import { errorMessage, FarmError, systemCode, unlessError } from '../../base/errors.ts';
+import { shellWord } from '../../base/shell.ts';
 import { configFile } from '../config/directory.ts';
 import type { Farm } from '../config/farm.ts';
 import { erasingError, readErasures } from '../edit/history/erasures.ts';
@@ -16,7 +17,7 @@ export function historyFindings(farm: Farm): readonly Finding[] {
   if (farm.users.length === 0) return checkHistory(() => unlessError(['EACCES'], () => erasureFindings(farm)) ?? []);
   const exposed = warning(
     'everybody on this server can read the hashes of the passwords',
-    `give the file to the user who runs farm serve, and run: chmod o-r ${join(farm.directory, configFile)}`,
+    `give the file to the user who runs farm serve, and run: chmod o-r ${shellWord(join(farm.directory, configFile))}`,
   );
   return [...(exposesHashes(farm) ? [exposed] : []), ...checkHistory(() => recordFindings(farm))];
 }

@@ -3,6 +3,7 @@
 import { existsSync, lstatSync } from 'node:fs';
 import { errorMessage, systemCode, unlessError } from '../../base/errors.ts';
 import { isWithin } from '../../base/files/paths.ts';
+import { shellWord } from '../../base/shell.ts';
 import type { MountSetting } from '../config/devices/storage.ts';
 import { sharedDirectory } from '../config/directory.ts';
 import type { Farm, Profile } from '../config/farm.ts';
@@ -110,7 +111,7 @@ function presenceFindings(farm: Farm): readonly Finding[] {
       check,
       state: 'warn',
       message,
-      hint: `close each of them, for example: chmod o= shared${open[0]?.user.home}`,
+      hint: `close each of them, for example: chmod o= ${shellWord(sharedDirectory(farm.directory, open[0]?.user.home ?? ''))}`,
     });
   }
   const [first] = foreign;
@@ -119,7 +120,7 @@ function presenceFindings(farm: Farm): readonly Finding[] {
       check,
       state: 'warn',
       message: `these home directories are not owned by their users: ${listed(foreign.map(({ home }) => home))}`,
-      hint: `correct \`uid\` in farm.yaml, or give the files to the user: chown -hR ${first.uid}:${first.gid} shared${first.home}`,
+      hint: `correct \`uid\` in farm.yaml, or give the files to the user: chown -hR ${first.uid}:${first.gid} ${shellWord(sharedDirectory(farm.directory, first.home))}`,
     });
   }
   return findings.length === 0 && homes.length > 0

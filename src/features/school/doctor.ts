@@ -33,7 +33,7 @@ export function doctor({ farm }: Pick<DoctorContext, 'farm'>): readonly Finding[
         check,
         state: 'warn',
         message: `\`${check}\` is set in farm.yaml, but no image of the nodes has /${program}`,
-        hint: `run farm image build classroom, or add ${packages} to your recipe`,
+        hint: `add ${packages} to the nodes' recipe, and build it again; or run farm image build classroom, and write \`image: classroom\` in their profile`,
       }),
     );
   if (farm.veyon && veyonTeachers(farm).length === 0) {

@@ -3,11 +3,13 @@
 
 import { existsSync } from 'node:fs';
 import { FarmError } from '../../base/errors.ts';
+import { shellWord } from '../../base/shell.ts';
 import type { Farm } from '../../farm/config/farm.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
 import type { Finding } from '../../farm/explain/finding.ts';
 import { closedChains } from '../../farm/explain/firewall/findings.ts';
 import type { NodeStatus } from '../../farm/machines/status-response.ts';
+import { imagesOf } from '../../farm/published/file-owners.ts';
 import type { DoctorCheck } from '../../feature.ts';
 import { accountClashes } from './accounts.ts';
 import { confLines } from './conf-lines.ts';
@@ -82,6 +84,9 @@ async function queueFindings(farm: Farm, statuses: readonly NodeStatus[], now: n
   }
   const queued = new Set(nodes.map(({ name }) => name));
   const outside = farm.nodes.map(({ name }) => name).filter((name) => !queued.has(name));
+  const builds = imagesOf(farm.nodes.filter(({ name }) => !queued.has(name))).map(
+    (image) => `farm image build ${image}`,
+  );
   const inSlurm = await slurmNodes(farm.directory);
   const recent = refusals.filter(({ at }) => now - at < refusalTtlMs);
   return [
@@ -92,7 +97,7 @@ async function queueFindings(farm: Farm, statuses: readonly NodeStatus[], now: n
       : [
           warning(
             `${foldNames(outside)}: the node is not in the queue, because its image has no Slurm that the controller can use`,
-            'build the image again from its recipe, which adds Slurm: farm image build NAME; or see: farm docs images/importing',
+            `build the image again from its recipe, which adds Slurm: ${builds.join('; ')}; or see: farm docs images/importing`,
           ),
         ]),
     ...refusalFindings(farm, recent),
@@ -146,13 +151,13 @@ function drainedFindings(nodes: readonly SlurmNode[], withLostHardware: Readonly
     if (isMountReason(reason))
       return warning(
         message,
-        `if that is new in farm.yaml, restart the node; otherwise see why with: farm ssh ${names} -- systemctl status --failed`,
+        `if that is new in farm.yaml, restart the node; otherwise see why with: farm ssh ${shellWord(names)} -- systemctl status --failed`,
       );
     return warning(
       message,
       drained.every((name) => withLostHardware.has(name))
-        ? `repair the PC, or accept its present hardware with: farm batch accept ${names}`
-        : `see the details with: scontrol show node ${names}`,
+        ? `repair the PC, or accept its present hardware with: farm batch accept ${shellWord(names)}`
+        : `see the details with: scontrol show node ${shellWord(names)}`,
     );
   });
 }

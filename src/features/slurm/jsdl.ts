@@ -2,7 +2,7 @@
 // forbids partial fulfilment.
 import { FarmError } from '../../base/errors.ts';
 import { type Element, readXml } from '../../base/files/xml.ts';
-import { shellWord } from './slurm-commands.ts';
+import { shellWord } from '../../base/shell.ts';
 
 /** One element's contribution to the sbatch command. */
 interface Part {

@@ -1,6 +1,7 @@
 // Generates the server's wrappers for srun, sbatch etc. Each runs the node image's binary with the image's libraries
 // (ld.so(8)), so it needs no privileges, sees the server's files and matches the nodes' Slurm version.
 import { join } from 'node:path';
+import { shellWord } from '../../base/shell.ts';
 import { allSharedDirectory } from '../../farm/config/directory.ts';
 import { batchPaths } from './paths.ts';
 import type { Files } from './slurm-conf.ts';
@@ -27,11 +28,6 @@ const otherCommands: readonly string[] = [
 
 /** The wrappers' configuration file, next to slurm.conf. */
 export const commandsConf = 'server.conf';
-
-/** Quotes an argument for sh(1) if necessary. */
-export function shellWord(text: string): string {
-  return /^[\w/.,:=@%+-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
-}
 
 /** Returns the argv that runs a Slurm command from the image. Its RPATH could lead to a Slurm of the server's own. */
 export function slurmCommandArgs({ directory, loader, libraries, plugins }: SlurmImages, name: string): string[] {

@@ -2,9 +2,11 @@
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { unlessError } from '../../base/errors.ts';
+import { shellWord } from '../../base/shell.ts';
 import { imagesDirectory } from '../../farm/config/directory.ts';
 import type { Farm } from '../../farm/config/farm.ts';
 import type { Finding } from '../../farm/explain/finding.ts';
+import { hasRecipe } from '../../farm/images/make-image-hint.ts';
 import { imagesOf } from '../../farm/published/file-owners.ts';
 import type { DoctorContext } from '../../feature.ts';
 import { sssdDirectory } from './settings.ts';
@@ -32,7 +34,14 @@ function configurationFindings(farm: Farm, path: string): readonly Finding[] {
   if (!existsSync(path))
     return [{ check, state: 'bad', message: `there is no ${path}`, hint: 'for an example, see: farm docs nodes/ldap' }];
   if ((statSync(path).mode & 0o077) !== 0)
-    return [{ check, state: 'bad', message: `others may read ${path}, so SSSD refuses it`, hint: `chmod 600 ${path}` }];
+    return [
+      {
+        check,
+        state: 'bad',
+        message: `others may read ${path}, so SSSD refuses it`,
+        hint: `chmod 600 ${shellWord(path)}`,
+      },
+    ];
   // A user who may not read the file cannot check it.
   const text = unlessError(['EACCES'], () => readFileSync(path, 'utf8'));
   if (text === undefined || /^\s*services\s*=(?=.*\bnss\b)(?=.*\bpam\b)/m.test(text)) return [];
@@ -44,6 +53,15 @@ function imageFindings({ directory, nodes }: Farm): readonly Finding[] {
   return imagesOf(nodes).flatMap((image): Finding[] => {
     const root = join(imagesDirectory(directory), image, 'current', 'root');
     if (!existsSync(root) || existsSync(join(root, 'usr/sbin/sssd'))) return [];
-    return [{ check, state: 'warn', message: `image ${image} has no SSSD`, hint: `farm image build ${image}` }];
+    return [
+      {
+        check,
+        state: 'warn',
+        message: `image ${image} has no SSSD`,
+        hint: hasRecipe(directory, image)
+          ? `farm image build ${image}`
+          : 'install SSSD in its root, and import it again',
+      },
+    ];
   });
 }

@@ -7,6 +7,7 @@ import { FarmError } from '../../base/errors.ts';
 import { makeDirectory } from '../../base/files/make-directory.ts';
 import { fstabPoints, mountPoints, refuseUnmounted } from '../../base/files/mounts.ts';
 import { isBelow } from '../../base/files/paths.ts';
+import { shellWord } from '../../base/shell.ts';
 import { standbyStore } from '../../farm/config/directory.ts';
 import { cidrText } from '../../farm/config/farm.ts';
 import { takeLock } from '../../farm/edit/config-lock.ts';
@@ -33,7 +34,7 @@ export async function receive(directory: string, request: Request, version: stri
   if ((store.copy.read()?.term ?? 0) > request.term)
     throw occupied(
       `${directory} has a copy from a server that took over after this one`,
-      'to serve that copy, run on the standby: farm standby take-over',
+      `to serve that copy, run on the standby: farm -C ${shellWord(directory)} standby take-over`,
     );
   const notes = request.step === 'prepare' ? await prepare(store, request, clock) : [];
   if (store.hasFarm || store.isRetiring || store.password() === undefined)
@@ -41,7 +42,7 @@ export async function receive(directory: string, request: Request, version: stri
   if (newerCopy(store, request, false) !== undefined)
     throw occupied(
       `${directory} has a newer copy than the server's own files, which were restored to an earlier state`,
-      'to serve that copy, run on the standby: farm standby take-over; to set ' +
+      `to serve that copy, run on the standby: farm -C ${shellWord(directory)} standby take-over; to set ` +
         'it aside, run on the server: farm standby init HOST',
     );
   const takenAs = request.step === 'update' ? await update(store, request, time) : undefined;

@@ -30,7 +30,7 @@ const no = (detail: string, hint: string): Verdict => ({ works: 'no', detail, hi
 
 const programNames = { node: 'Node.js', perl: 'Perl', criu: 'CRIU' } as const;
 const otherKernel = 'import it with --kernel-from debian-13, or install a newer kernel in it';
-const supplyRuntime = 'import it again with --kit FILE, or after: farm image build';
+const supplyRuntime = 'import it again with --kit FILE, or after: farm image build debian-13';
 
 /** Each subject has one row, or one for each obstacle. */
 const subjects: Readonly<Record<string, (image: ReportedImage) => Verdict | readonly Verdict[]>> = {

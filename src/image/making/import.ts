@@ -162,7 +162,7 @@ function donorsOf({ loaders, kernel, images = [] }: ImportOptions, kit: Donor | 
   throw new FarmError(
     'image.loader',
     'there is no image yet to copy boot loaders from',
-    canBuildImages() ? `build one first: farm image build; or ${useKit}` : useKit,
+    canBuildImages() ? `build one first: farm image build debian-13; or ${useKit}` : useKit,
   );
 }
 

@@ -1,5 +1,6 @@
 // Reports what a root loses with `root: nfs`: NFSv3 supports neither file capabilities nor SELinux labels.
 import { printable } from '../../base/printable.ts';
+import { shellWord } from '../../base/shell.ts';
 import type { ExtendedAttributes } from '../formats/extended-attributes.ts';
 
 export interface NfsLimitation {
@@ -39,7 +40,7 @@ export function findNfsLimitations(image: string, programs: readonly string[], i
   const [first] = programs;
   if (first === undefined) return [];
   const inRam = isPacked ? '`root: ram` keeps them' : '`root: ram` keeps them only with mksquashfs 4.5 or newer';
-  const hint = `${inRam}; or let a program run as root: farm image exec ${image} -- chmod u+s ${displayPath(first)}`;
+  const hint = `${inRam}; or let a program run as root: farm image exec ${image} -- chmod u+s ${shellWord(displayPath(first))}`;
   return [{ message: lostCapabilitiesMessage(programs), hint }];
 }
 

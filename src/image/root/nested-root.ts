@@ -1,5 +1,6 @@
 // Detects a common mistake: a source that has the root in a subdirectory.
 import { FarmError } from '../../base/errors.ts';
+import { shellWord } from '../../base/shell.ts';
 import type { RootWriter } from './root-writer.ts';
 
 /** Every root has at least one of these (hier(7)). */
@@ -27,7 +28,7 @@ export function assertRootAtTop(root: RootWriter, path: string, kind: 'directory
   const hint =
     kind === 'directory'
       ? `name that directory: ${path}/${subdirectory}`
-      : `pack what is in it: tar -C ${subdirectory} -czf root.tar.gz .`;
+      : `pack what is in it: tar -C ${shellWord(subdirectory)} -czf root.tar.gz .`;
   throw new FarmError(
     'image.source',
     `everything in ${path} is below ${subdirectory}, so the root would have no /etc and no /sbin`,

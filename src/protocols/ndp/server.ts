@@ -56,7 +56,7 @@ export async function startRouterAdvertiser(options: RouterAdvertiserOptions): P
   const sourceAddress = (): Buffer | undefined => {
     const found = linkLocal(name);
     if (found.kind === 'none' && addressKind !== 'none') {
-      const hint = `allow IPv6 there with: sysctl -w net.ipv6.conf.${name}.disable_ipv6=0`;
+      const hint = `allow IPv6 there with: sysctl -w net/ipv6/conf/${name}/disable_ipv6=0`;
       log('warn', 'ra.no-address', {
         interface: name,
         reason: `${name} has no IPv6 link-local address`,

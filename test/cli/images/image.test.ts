@@ -115,7 +115,7 @@ describe('farm image list', () => {
       `  n3: { id: 3, mac: "52:54:00:00:00:03", ip: 10.11.0.12, profile: default }\n`,
     );
     rmSync(images, { recursive: true });
-    expect(await farm('list')).toBe('No image yet. Build one with: farm image build\n');
+    expect(await farm('list')).toMatch(/^No image yet\. Make one with: .*farm image build small\n$/);
     await makeImage(images, { name: 'other', files: {} });
     expect(await farm('list')).toContain(
       'small: this image is not built, but n[1-3] would boot it; run: farm image build small\n',

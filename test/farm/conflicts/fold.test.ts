@@ -27,9 +27,9 @@ Conflicts, where a node's own version hides an update:
   n[1-3]  /etc/motd      changed         changed
   n2      /var/lib/dpkg  other packages  changed
   login   /etc/motd      removed         changed
-  to see the differences:       farm private conflicts n[1-3],login --diff
-  to take the image's version:  farm private revert n[1-3],login --conflicts
-  to keep the node's version:   farm private keep n[1-3],login --conflicts
+  to see the differences:       farm private conflicts 'n[1-3],login' --diff
+  to take the image's version:  farm private revert 'n[1-3],login' --conflicts
+  to keep the node's version:   farm private keep 'n[1-3],login' --conflicts
 `);
 });
 

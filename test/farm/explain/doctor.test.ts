@@ -153,7 +153,11 @@ describe('farm doctor', () => {
     ],
     ['no space', { freeBytes: 1e8 }, /^bad space: 0\.1 GiB are free/],
     ['a read-only disk', { isReadOnly: true }, /^bad space: the file system with state\/ is read-only/],
-    ['a key that others read', { keyMode: 0o644 }, /^bad key: others can read state\/key \(mode 644\).* -> chmod 600/],
+    [
+      'a key that others read',
+      { keyMode: 0o644 },
+      /^bad key: others can read state\/key \(mode 644\).* -> chmod 600 \/lab\/state\/key$/,
+    ],
     [
       'a clock of its own',
       { clockSynchronised: false },

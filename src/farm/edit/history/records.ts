@@ -6,6 +6,7 @@ import * as z from 'zod';
 import { FarmError, unlessGone } from '../../../base/errors.ts';
 import { chownToDirectoryOwner, makeOwnedDirectory } from '../../../base/files/owner.ts';
 import { replaceFile } from '../../../base/files/replace-file.ts';
+import { shellWord } from '../../../base/shell.ts';
 import { stateDirectory } from '../../config/directory.ts';
 
 export function historyPath(directory: string, ...names: readonly string[]): string {
@@ -22,7 +23,8 @@ export function readRecord<Value>(path: string, schema: z.ZodType<Value>): Value
     throw new FarmError(
       'users.history',
       `${path} is damaged`,
-      'move it away, and get it back with farm restore; without it, farm forgets this part of the history of accounts',
+      `move it away, and get it back with: farm restore ${shellWord(path)}; ` +
+        'without it, farm forgets this part of the history of accounts',
       error,
     );
   }

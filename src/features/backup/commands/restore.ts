@@ -6,6 +6,7 @@ import { FarmError } from '../../../base/errors.ts';
 import { truePath, unmountedPoints } from '../../../base/files/mounts.ts';
 import { isBelow } from '../../../base/files/paths.ts';
 import { printable } from '../../../base/printable.ts';
+import { shellWord } from '../../../base/shell.ts';
 import { openInterrupts } from '../../../cli/interrupts.ts';
 import { farmDirectory } from '../../../cli/options.ts';
 import { openProgress } from '../../../cli/progress.ts';
@@ -118,7 +119,7 @@ async function restoreWhole(
   for (const note of notes) console.log(printable(note));
   for (const point of unmountedPoints().filter((each) => isBelow(each, truePath(destination))))
     console.log(`warning: /etc/fstab has a disk for ${point}, which would hide the restored files: move them onto it`);
-  console.log(`start its server with: farm -C ${destination} serve`);
+  console.log(`start its server with: farm -C ${shellWord(destination)} serve`);
 }
 
 async function warnOfLeftOut(context: RestoreSettings, path: string): Promise<void> {

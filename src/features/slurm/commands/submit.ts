@@ -7,13 +7,13 @@ import { errorMessage, FarmError } from '../../../base/errors.ts';
 import { readInput } from '../../../base/files/read-input.ts';
 import { printable } from '../../../base/printable.ts';
 import { run } from '../../../base/processes.ts';
+import { shellWord } from '../../../base/shell.ts';
 import { farmDirectory } from '../../../cli/options.ts';
 import { loadFarm } from '../../../farm/config/config.ts';
 import type { Extension } from '../../../feature.ts';
 import { sbatchArguments } from '../jsdl.ts';
 import { batchPaths } from '../paths.ts';
 import { requireBatch } from '../settings.ts';
-import { shellWord } from '../slurm-commands.ts';
 
 export const extendJob: Extension = (command) => command.addCommand(jobSubmit());
 

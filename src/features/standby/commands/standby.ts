@@ -10,6 +10,7 @@ import { FarmError, unlessGone } from '../../../base/errors.ts';
 import { readJson } from '../../../base/fields.ts';
 import { isWithin } from '../../../base/files/paths.ts';
 import { printable } from '../../../base/printable.ts';
+import { shellWord } from '../../../base/shell.ts';
 import { openInterrupts } from '../../../cli/interrupts.ts';
 import { farmDirectory } from '../../../cli/options.ts';
 import { farmCommandLine, version } from '../../../cli/package.ts';
@@ -104,7 +105,7 @@ async function initStandby(named: string, { host, directory: there }: Target): P
   });
   const install = () => installUnits(directory, syncUnits(directory, farmCommandLine()), unitsDirectory);
   print(await withSystemd(install, 'run farm standby sync every few minutes'));
-  console.log(`if this server fails, run on ${host}: farm -C ${there ?? directory} standby take-over`);
+  console.log(`if this server fails, run on ${host}: farm -C ${shellWord(there ?? directory)} standby take-over`);
 }
 
 function outsideParts({ directory, tls, usersFromServer }: Farm): readonly string[] {
@@ -188,7 +189,7 @@ async function serveHere(command: Command, features: readonly Feature[]): Promis
     for (const verb of ['enable', 'restart'])
       runSystemctl([verb, ...units], 'journalctl -u farm says why; then: farm unit --install');
   };
-  print(await withSystemd(start, `run farm -C ${directory} serve`));
+  print(await withSystemd(start, `run farm -C ${shellWord(directory)} serve`));
   console.log('next: farm doctor, and farm standby init HOST when the other machine is back');
 }
 
