@@ -6,7 +6,7 @@ import { FarmError } from '../base/errors.ts';
 import { loadFarm } from '../farm/config/config.ts';
 import { imagesDirectory } from '../farm/config/directory.ts';
 import { featureSettings } from '../farm/config/features.ts';
-import { imageSecretFindings } from '../farm/explain/image-secrets.ts';
+import { imageSecretFindings } from '../farm/explain/images/image-secrets.ts';
 import { recipeIn } from '../farm/images/own-recipes.ts';
 import { idsForBuild, recordIds } from '../farm/images/recorded-ids.ts';
 import { findVersion } from '../farm/images/stored-images.ts';

@@ -2,7 +2,7 @@
 import { errorMessage, FarmError, systemCode } from '../base/errors.ts';
 import { loadFarm, parseFarm } from '../farm/config/config.ts';
 import type { EditedConfig } from '../farm/edit/edit-config.ts';
-import { idChangeFindings, nextVersions, nodeIdChangeFindings } from '../farm/explain/id-changes.ts';
+import { idChangeFindings, nextVersions, nodeIdChangeFindings } from '../farm/explain/images/id-changes.ts';
 import { bootsNext } from '../farm/images/image-uses.ts';
 import { Images, type ImageVersion } from '../farm/images/images.ts';
 import { updateRecordedIds } from '../farm/images/recorded-ids.ts';

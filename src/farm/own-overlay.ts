@@ -8,7 +8,7 @@ import { didYouMean } from '../base/validation-errors.ts';
 import { templateSuffix } from '../overlay/render.ts';
 import { overlayPathError } from '../tree/tags/overlay-path.ts';
 import type { Farm } from './config/farm.ts';
-import type { NodeFile } from './explain/node-file.ts';
+import type { NodeFile } from './explain/files/node-file.ts';
 import type { NamedOwner } from './published/file-owners.ts';
 
 /** The nodes that get a file. With neither field, all nodes do. */

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { errorMessage } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import { imagesDirectory } from '../farm/config/directory.ts';
-import { nextVersions, nodeIdChangeFindings } from '../farm/explain/id-changes.ts';
+import { nextVersions, nodeIdChangeFindings } from '../farm/explain/images/id-changes.ts';
 import type { ImageProblems } from '../farm/images/image-faults.ts';
 import type { Images } from '../farm/images/images.ts';
 import { makeImageHint } from '../farm/images/make-image-hint.ts';

@@ -1,9 +1,9 @@
 // farm explain: says which file a node gets for a path, and why.
 
 import { Command } from 'commander';
-import type { ExplainedObject, ExplainedVersion } from '../../farm/explain/explain-layers.ts';
-import { explainNode } from '../../farm/explain/explain-node.ts';
-import type { ExplainedComponent, PathExplanation } from '../../farm/explain/explain-path.ts';
+import type { ExplainedObject, ExplainedVersion } from '../../farm/explain/files/explain-layers.ts';
+import { explainNode } from '../../farm/explain/files/explain-node.ts';
+import type { ExplainedComponent, PathExplanation } from '../../farm/explain/files/explain-path.ts';
 import { LiveFarm } from '../../farm/published/live.ts';
 import { farmDirectory, numberArgument } from '../options.ts';
 import { builtinOverlays } from '../package.ts';

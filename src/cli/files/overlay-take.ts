@@ -5,7 +5,7 @@ import { FarmError } from '../../base/errors.ts';
 import { printable } from '../../base/printable.ts';
 import { shellWord } from '../../base/shell.ts';
 import { overlayDirectory } from '../../farm/config/directory.ts';
-import type { NodeFile } from '../../farm/explain/node-file.ts';
+import type { NodeFile } from '../../farm/explain/files/node-file.ts';
 import { type OverlayTarget, writeOverlayFile } from '../../farm/own-overlay.ts';
 import { changesOf, type Takeable } from '../../farm/take-files.ts';
 import { farmDirectory } from '../options.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Command, Option } from 'commander';
 import { FarmError } from '../../base/errors.ts';
 import { imagesDirectory } from '../../farm/config/directory.ts';
-import { imageSecretFindings } from '../../farm/explain/image-secrets.ts';
+import { imageSecretFindings } from '../../farm/explain/images/image-secrets.ts';
 import { findVersion, manifestOf, newImageName, storedImages } from '../../farm/images/stored-images.ts';
 import type { KernelDonor } from '../../image/boot/kernel-from.ts';
 import type { ReportRow } from '../../image/fitting/report.ts';

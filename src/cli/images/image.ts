@@ -2,7 +2,7 @@
 import { Command } from 'commander';
 import { FarmError } from '../../base/errors.ts';
 import { loadFarm } from '../../farm/config/config.ts';
-import { otherImageFindings } from '../../farm/explain/other-images.ts';
+import { otherImageFindings } from '../../farm/explain/images/other-images.ts';
 import { hasRecipe, makeImageHint } from '../../farm/images/make-image-hint.ts';
 import { storedImages } from '../../farm/images/stored-images.ts';
 import { buildWithProgress } from '../build-image.ts';

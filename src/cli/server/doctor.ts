@@ -35,8 +35,8 @@ import {
 import { type Finding, findingJson } from '../../farm/explain/finding.ts';
 import { lackingDeviceFindings } from '../../farm/explain/hardware/lacking-devices.ts';
 import { moduleOptionFindings } from '../../farm/explain/hardware/module-options.ts';
-import { pendingIdChangeFindings } from '../../farm/explain/id-changes.ts';
-import { imageSecretFindings } from '../../farm/explain/image-secrets.ts';
+import { pendingIdChangeFindings } from '../../farm/explain/images/id-changes.ts';
+import { imageSecretFindings } from '../../farm/explain/images/image-secrets.ts';
 import { imagesLacking } from '../../farm/explain/images-lacking.ts';
 import { imageFaults } from '../../farm/images/image-faults.ts';
 import { storedImages } from '../../farm/images/stored-images.ts';

@@ -3,7 +3,7 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { imageSecretFindings } from '../../../src/farm/explain/image-secrets.ts';
+import { imageSecretFindings } from '../../../src/farm/explain/images/image-secrets.ts';
 import { findVersion } from '../../../src/farm/images/stored-images.ts';
 import { makeImage } from '../../support/made-image.ts';
 

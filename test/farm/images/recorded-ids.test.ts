@@ -7,7 +7,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { imageCommand } from '../../../src/cli/images/image.ts';
 import { nodeSet } from '../../../src/cli/nodes/node-set.ts';
 import { loadFarm } from '../../../src/farm/config/config.ts';
-import { pendingIdChangeFindings } from '../../../src/farm/explain/id-changes.ts';
+import { pendingIdChangeFindings } from '../../../src/farm/explain/images/id-changes.ts';
 import { idsForBuild, recordIds } from '../../../src/farm/images/recorded-ids.ts';
 import { recordedVersions } from '../../../src/farm/roots/private-directories.ts';
 import { makeImage } from '../../support/made-image.ts';

@@ -1,9 +1,9 @@
 // Reads a file as a node sees it, with or without what the node itself wrote.
 import { readFileSync } from 'node:fs';
-import { systemCode } from '../../base/errors.ts';
-import type { Content } from '../../tree/base.ts';
-import { PrivateState } from '../../tree/private/private-state.ts';
-import type { Kind, ObjectId } from '../../tree/tree.ts';
+import { systemCode } from '../../../base/errors.ts';
+import type { Content } from '../../../tree/base.ts';
+import { PrivateState } from '../../../tree/private/private-state.ts';
+import type { Kind, ObjectId } from '../../../tree/tree.ts';
 import type { Layers } from './explain-layers.ts';
 
 export interface NodeFile {

@@ -1,8 +1,8 @@
 // Resolves names and tags in a shared path for one client, for `farm explain`.
 import { lstatSync, readdirSync, readlinkSync, type Stats } from 'node:fs';
-import { TagIndex } from '../../tree/tags/tag-index.ts';
-import type { TagClient } from '../../tree/tags/tags.ts';
-import type { Kind, Name } from '../../tree/tree.ts';
+import { TagIndex } from '../../../tree/tags/tag-index.ts';
+import type { TagClient } from '../../../tree/tags/tags.ts';
+import type { Kind, Name } from '../../../tree/tree.ts';
 import {
   bestFirst,
   displayName,

@@ -1,9 +1,9 @@
 // Lists a name's versions in the layers of a node's root and why each is chosen or not, for `farm explain`.
 
-import { type Base, type BaseObject, basePath, firstOverlayId, firstPrivateId } from '../../tree/base.ts';
-import type { PrivateEntry } from '../../tree/private/private-names.ts';
-import type { PrivateState } from '../../tree/private/private-state.ts';
-import type { PrivateObject } from '../../tree/private/rows.ts';
+import { type Base, type BaseObject, basePath, firstOverlayId, firstPrivateId } from '../../../tree/base.ts';
+import type { PrivateEntry } from '../../../tree/private/private-names.ts';
+import type { PrivateState } from '../../../tree/private/private-state.ts';
+import type { PrivateObject } from '../../../tree/private/rows.ts';
 import {
   isHiddenName,
   parseTaggedName,
@@ -11,8 +11,8 @@ import {
   rankTag,
   type TagClient,
   tagPrecedence,
-} from '../../tree/tags/tags.ts';
-import type { DirectoryEntry, Kind, Name, ObjectId } from '../../tree/tree.ts';
+} from '../../../tree/tags/tags.ts';
+import type { DirectoryEntry, Kind, Name, ObjectId } from '../../../tree/tree.ts';
 
 export type LayerName = 'private' | 'overlay' | 'image' | 'shared';
 

@@ -1,9 +1,9 @@
 // Warns of credentials inside images. Every stored version can be downloaded without authentication.
 import { lstatSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { errorMessage, systemCode } from '../../base/errors.ts';
-import type { StoredVersion } from '../images/stored-images.ts';
-import type { Finding } from './finding.ts';
+import { errorMessage, systemCode } from '../../../base/errors.ts';
+import type { StoredVersion } from '../../images/stored-images.ts';
+import type { Finding } from '../finding.ts';
 
 /** Usual places of credentials. With `content`, a file counts only if its text matches. */
 const places: readonly { readonly directory: string; readonly name: RegExp; readonly content?: RegExp }[] = [

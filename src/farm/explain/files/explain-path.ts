@@ -1,5 +1,5 @@
 // Follows a path through a node's root, symlinks included, and explains every component of it: `farm explain`. Pure.
-import type { Name } from '../../tree/tree.ts';
+import type { Name } from '../../../tree/tree.ts';
 import {
   displayName,
   type ExplainedObject,

@@ -1,10 +1,10 @@
 // Names the nodes that a build of the default image does not reach.
-import type { Farm } from '../config/farm.ts';
-import { foldNames } from '../config/host-range.ts';
-import { bootsNext, profilesUsingImage } from '../images/image-uses.ts';
-import { hasRecipe } from '../images/make-image-hint.ts';
-import { imagesOf } from '../published/file-owners.ts';
-import type { Finding } from './finding.ts';
+import type { Farm } from '../../config/farm.ts';
+import { foldNames } from '../../config/host-range.ts';
+import { bootsNext, profilesUsingImage } from '../../images/image-uses.ts';
+import { hasRecipe } from '../../images/make-image-hint.ts';
+import { imagesOf } from '../../published/file-owners.ts';
+import type { Finding } from '../finding.ts';
 
 /** Returns a finding for each image but `built` that nodes use, or that a profile names while there are no nodes. */
 export function otherImageFindings(

@@ -1,14 +1,14 @@
 // Reports the accounts whose uid or gid differs between the image version that nodes had and the one that they get.
 import { join } from 'node:path';
-import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
-import { printable } from '../../base/printable.ts';
-import { imagesDirectory } from '../config/directory.ts';
-import type { Farm } from '../config/farm.ts';
-import { foldNames } from '../config/host-range.ts';
-import { Images, type ImageVersion } from '../images/images.ts';
-import type { NodeStatus } from '../machines/status-response.ts';
-import { accountsOf } from '../published/file-owners.ts';
-import type { Finding } from './finding.ts';
+import { errorMessage, FarmError, systemCode } from '../../../base/errors.ts';
+import { printable } from '../../../base/printable.ts';
+import { imagesDirectory } from '../../config/directory.ts';
+import type { Farm } from '../../config/farm.ts';
+import { foldNames } from '../../config/host-range.ts';
+import { Images, type ImageVersion } from '../../images/images.ts';
+import type { NodeStatus } from '../../machines/status-response.ts';
+import { accountsOf } from '../../published/file-owners.ts';
+import type { Finding } from '../finding.ts';
 
 const check = 'account ids';
 const asRoot = 'run farm doctor as root';

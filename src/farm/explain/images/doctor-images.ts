@@ -1,10 +1,10 @@
 // Checks that the images of farm.yaml have something to boot, for `farm doctor`.
 
-import type { DamagedImage } from '../../image/manifest.ts';
-import type { Farm } from '../config/farm.ts';
-import { makeImageHint } from '../images/make-image-hint.ts';
-import { bootingProfiles } from './booting-nodes.ts';
-import type { Finding } from './finding.ts';
+import type { DamagedImage } from '../../../image/manifest.ts';
+import type { Farm } from '../../config/farm.ts';
+import { makeImageHint } from '../../images/make-image-hint.ts';
+import { bootingProfiles } from '../booting-nodes.ts';
+import type { Finding } from '../finding.ts';
 
 export interface ImageFacts {
   /** Names of images that were built. */
