@@ -118,7 +118,7 @@ describe('farm image list', () => {
     expect(await farm('list')).toMatch(/^No image yet\. Make one with: .*farm image build small\n$/);
     await makeImage(images, { name: 'other', files: {} });
     expect(await farm('list')).toContain(
-      'small: this image is not built, but n[1-3] would boot it; run: farm image build small\n',
+      'small: this image is not built, but n[1-3] would boot it; run: farm image import small SOURCE;',
     );
   });
 
