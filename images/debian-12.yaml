@@ -26,6 +26,9 @@ packages:
 # Unpacked, not installed: a node boots with farm's initramfs, not with one built by the package's scripts.
 kernel: linux-image-amd64
 
+# Firmware for wired NICs, in the initramfs.
+nic_firmware: true
+
 # Which modules go into the initramfs; the root has all of them.
 modules:
   - ethernet

@@ -7,7 +7,7 @@ suite: trixie
 # distribution: debian        default; or ubuntu
 # mirror: http://ftp.de.debian.org/debian     default: the Debian mirror this server uses itself, else deb.debian.org
 # security: http://mirror.lan/debian-security  a copy of the archive of security fixes, or none; default: the distribution's own, on the internet
-# components: [main, non-free-firmware]      default: main; the other for firmware-bnx2 and the like (farm docs images/building)
+# components: [main, non-free-firmware]      default: main; the other for firmware-amd-graphics and the like (farm docs images/building)
 # keyring: ./site-archive-keyring.gpg         the mirror's keys; default: those of the distribution, in /usr/share/keyrings
 # repositories: { acme: { url: https://apt.example.org/debian, suite: stable, components: [main], key: ./acme.asc } }   (farm docs images/software)
 # scripts: [./install.sh, run: COMMANDS]      these run as root in the image, after its packages and files are there
@@ -55,6 +55,10 @@ modules:
   - squashfs   # for root: ram, with overlay
   - overlay
   - disk       # for farm boot NODE reinstall, and farm media --all
+
+# The initramfs gets the firmware without which a wired NIC has no link, such as Broadcom's in Dell and HP servers. It
+# comes from non-free-firmware, and is not installed in the root. Default without from: false.
+nic_firmware: true
 
 # Shell patterns of paths that dpkg does not unpack.
 exclude:

@@ -14,7 +14,7 @@ const levels = [
   ['tree/private', 'overlay', 'protocols/rpc/portmap', 'protocols/dhcp/leases', 'cluster/balancing'],
   ['tree/disk', 'tree/updates', 'protocols/nfs', 'boot', 'image/formats'],
   ['protocols/nfs/operations', 'image'],
-  ['protocols/nfs/v2', 'protocols/nfs/v3', 'image/root'],
+  ['protocols/nfs/v2', 'protocols/nfs/v3', 'image/root', 'image/apt'],
   ['protocols/nfs/mount.ts', 'image/boot', 'image/oci'],
   ['image/fitting'],
   ['protocols/nfs/server.ts', 'image/making'],

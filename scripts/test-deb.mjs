@@ -2,7 +2,7 @@
 // by hand, as root. Builds each twice and compares, runs lintian, installs it with apt in a new chroot, and uses it there
 // without a network. Needs mmdebstrap, lintian, micromamba and the Debian mirror that this machine's apt uses.
 import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { importSource } from './import-source.mjs';
@@ -54,7 +54,10 @@ async function test({ suite, options, node }) {
     }).trim();
   const deb = packed('one');
   if (!readFileSync(deb).equals(readFileSync(packed('two')))) throw new Error('two builds differ');
-  const { hostMirror, sourceLines } = /** @type {typeof import('../src/image/mirror.ts')} */ (
+  const { hostMirror } = /** @type {typeof import('../src/image/apt/host-mirror.ts')} */ (
+    await importSource('src/image/apt/host-mirror.ts')
+  );
+  const { sourceLines } = /** @type {typeof import('../src/image/mirror.ts')} */ (
     await importSource('src/image/mirror.ts')
   );
   step('lintian');
@@ -62,17 +65,6 @@ async function test({ suite, options, node }) {
   step(`a clean ${suite}`);
   const script = join(work, 'check');
   writeFileSync(script, check);
-  const sources = [
-    'sources.list',
-    ...readdirSync('/etc/apt/sources.list.d').map((name) => join('sources.list.d', name)),
-  ].flatMap((path) => {
-    try {
-      return [readFileSync(join('/etc/apt', path), 'utf8')];
-    } catch (error) {
-      if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return [];
-      throw error;
-    }
-  });
   run('mmdebstrap', [
     '--variant=apt',
     '--format=null',
@@ -82,7 +74,7 @@ async function test({ suite, options, node }) {
     `--customize-hook=unshare --net chroot "$1" env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root sh /root/check ${node}`,
     suite,
     '/dev/null',
-    ...sourceLines('debian', suite, hostMirror('debian', sources), [], undefined),
+    ...sourceLines('debian', suite, hostMirror('debian'), [], undefined),
   ]);
   console.log(`the package works on a clean ${suite}`);
 }

@@ -104,7 +104,7 @@ function stageOf({ event, path, file, status, aborted, stage }: LogEntry): Stage
     case 'http.done':
     case 'tftp.done': {
       if (aborted === true || (status ?? 200) !== 200) return undefined;
-      const name = (path ?? file ?? '').replace(/.*\//, '').replace(/^initramfs-.*/, 'initramfs');
+      const name = (path ?? file ?? '').replace(/.*\//, '').replace(/^initramfs[.-].*/, 'initramfs');
       if (name === 'kernel' || name === 'initramfs') return name;
       return name.endsWith('.ipxe') ? 'script' : undefined;
     }

@@ -14,6 +14,7 @@ import {
 import { basename, join } from 'node:path';
 import { run } from '../../src/base/processes.ts';
 import { packedPaths } from '../../src/image/boot/boot-pack.ts';
+import { commonInitramfsFile } from '../../src/image/boot/common-initramfs.ts';
 import { partsFile, partsIndexFile, readPartsIndex } from '../../src/image/boot/initramfs-parts.ts';
 import { pieceList, piecesSuffix } from '../../src/image/boot/pieces.ts';
 import { bootPackFile, type ImageManifest, readManifest } from '../../src/image/manifest.ts';
@@ -52,6 +53,7 @@ export async function scaledImage(from: string, to: string, scale: number): Prom
   mkdirSync(join(directory, 'root'));
   await run('mount', ['--bind', '-o', 'ro', join(source, 'root'), join(directory, 'root')]);
   for (const name of [loaderFile, 'kernel', 'initramfs']) shrink(join(directory, name), scale);
+  if (existsSync(join(directory, commonInitramfsFile))) shrink(join(directory, commonInitramfsFile), scale);
   shrinkParts(directory, scale);
   const pack = await shrinkPack(join(directory, bootPackFile), scale);
   rewriteManifest(directory, manifest);

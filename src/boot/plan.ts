@@ -30,7 +30,7 @@ export interface BootPlan {
   readonly bond?: string | undefined;
   /** Allows root access at the console: in the loader, and in the initramfs after a failure. */
   readonly consoleLogin?: boolean;
-  /** Name of an initramfs with only this node's drivers. If absent, it gets the whole one. */
+  /** Name of an initramfs with only some drivers. If absent, the node gets the whole one. */
   readonly partialInitramfs?: string | undefined;
   /** `pack` names the image's boot pack. `ram` downloads the root file system as one file; `sha256` is in hex. */
   readonly root:

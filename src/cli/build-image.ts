@@ -65,6 +65,7 @@ export async function buildWithProgress(farm: string, recipe: string, sign = fal
         if (mode === 'chroot')
           progress.done('note: root may not mount anything here, so packages are installed without /proc and /sys');
       },
+      onWarning: (message) => console.error(`warning: ${message}`),
       onProgress: progress.show,
     });
     const { kernel: booted, initramfs, contents } = image.manifest;
@@ -78,6 +79,13 @@ export async function buildWithProgress(farm: string, recipe: string, sign = fal
       `${sizes.join(', ')}; ${initramfs.modules} modules in the initramfs, unpacked ${sizeText(initramfs.unpackedBytes)}`,
     );
     for (const note of firmwareNotes(initramfs.lacksFirmware)) progress.done(note);
+    if (image.missingFirmware.length > 0)
+      printWarnings([
+        {
+          message: `apt could not download ${image.missingFirmware.join(', ')}; PCs whose NIC needs that firmware cannot boot`,
+          hint: 'build again with a mirror: that has the component non-free-firmware, or set nic_firmware: false in the recipe',
+        },
+      ]);
     if (image.losingCapabilities.length > 0)
       progress.done(
         `note: ${lostCapabilitiesMessage(image.losingCapabilities)}; for what to do, see: farm docs images/software`,

@@ -28,9 +28,11 @@ export interface BootSources {
   readonly packedRoot?: (image: BootPlan['image']) => PackedRoot | undefined;
   /** Returns the kernel arguments that the image needs. */
   readonly imageArgs?: (image: BootPlan['image'], root: 'nfs' | 'ram') => readonly string[];
-  readonly parts?: Pick<ImageParts, 'hasPieces' | 'partialName'>;
+  readonly parts?: Pick<ImageParts, 'hasPieces' | 'partialName' | 'commonName'>;
   /** Returns the modules that the node's initramfs needs, if they are known. */
   readonly modules?: (node: Node) => readonly string[] | undefined;
+  /** Returns true if no boot of the node has reported its modules or failed yet. */
+  readonly isFirstBoot?: (node: Node) => boolean;
   /** Returns the arguments that carry the node's modprobe.d to the initramfs of an image version. */
   readonly moduleArgs?: (node: Node, version: string) => readonly string[];
 }
@@ -44,8 +46,6 @@ export function bootPlan(farm: Farm, node: Node, sources: BootSources): BootPlan
   const root = rootOf(profile.root, image, sources);
   if (root === undefined) return undefined;
   const action = sources.ordered?.(node) ?? profile.boot;
-  // A shell or a reinstall program may need any driver.
-  const modules = action === 'default' ? sources.modules?.(node) : undefined;
   const bond = bootBond(profile);
   // A lab names the one serial port of its machines.
   const hasConsole = sources.kernelArgs.some(isSerialConsole);
@@ -65,9 +65,8 @@ export function bootPlan(farm: Farm, node: Node, sources: BootSources): BootPlan
     ],
     bond,
     consoleLogin: profile.consoleLogin,
-    partialInitramfs:
-      modules &&
-      sources.parts?.partialName(`${name}/${version}`, bond === undefined ? modules : [...modules, 'bonding']),
+    // A shell or a reinstall program may need any driver.
+    partialInitramfs: action === 'default' ? partialInitramfsOf(node, `${name}/${version}`, sources) : undefined,
     root,
     loader: profile.loader,
     autoShim: farm.autoShim,
@@ -75,6 +74,14 @@ export function bootPlan(farm: Farm, node: Node, sources: BootSources): BootPlan
     localBoot: profile.localBoot,
     failedBoots: sources.failedBoots?.(node) ?? 0,
   };
+}
+
+/** Returns undefined if the node needs the whole initramfs. */
+function partialInitramfsOf(node: Node, version: string, sources: BootSources): string | undefined {
+  if (sources.isFirstBoot?.(node) === true) return sources.parts?.commonName(version);
+  const modules = sources.modules?.(node);
+  const bonding = bootBond(node.profile) === undefined ? [] : ['bonding'];
+  return modules && sources.parts?.partialName(version, [...modules, ...bonding]);
 }
 
 function noPlanReason({ profile: { name, image, root } }: Node): string {

@@ -1,11 +1,13 @@
-// Selects the package mirror: the recipe's, else the host's (sources.list(5)), else the official one.
+// Describes the distributions' package archives, and writes an image's apt sources (sources.list(5)).
 
 interface Archive {
   readonly mirror: string;
   readonly security: string;
   readonly components: string;
-  /** Matches the URL suffix of a full mirror. */
-  readonly directory: RegExp;
+  /** The field Origin of its Release files. */
+  readonly origin: string;
+  /** The domain of its official mirrors. */
+  readonly domain: string;
   /** Default kernel package. */
   readonly kernel: string;
   /** Archive keyring and its package, needed when the host runs another distribution. */
@@ -18,7 +20,8 @@ export const distributions = {
     mirror: 'http://deb.debian.org/debian',
     security: 'http://deb.debian.org/debian-security',
     components: 'main',
-    directory: /\/debian\/?$/,
+    origin: 'Debian',
+    domain: 'debian.org',
     kernel: 'linux-image-amd64',
     keyring: '/usr/share/keyrings/debian-archive-keyring.gpg',
     keyringPackage: 'debian-archive-keyring',
@@ -28,7 +31,8 @@ export const distributions = {
     mirror: 'http://archive.ubuntu.com/ubuntu',
     security: 'http://security.ubuntu.com/ubuntu',
     components: 'main universe',
-    directory: /\/ubuntu\/?$/,
+    origin: 'Ubuntu',
+    domain: 'ubuntu.com',
     kernel: 'linux-image-generic',
     keyring: '/usr/share/keyrings/ubuntu-archive-keyring.gpg',
     keyringPackage: 'ubuntu-keyring',
@@ -51,30 +55,21 @@ export function sourceLines(
   extraComponents: readonly string[],
   security: string | undefined,
 ): readonly string[] {
-  const { security: own, components: needed } = distributions[distribution];
-  const components = [...new Set([...needed.split(' '), ...extraComponents])].join(' ');
+  const needed = distributions[distribution].components.split(' ');
+  return componentLines(distribution, suite, mirror, [...new Set([...needed, ...extraComponents])].join(' '), security);
+}
+
+/** Like `sourceLines`, for these components alone. */
+export function componentLines(
+  distribution: Distribution,
+  suite: string,
+  mirror: string,
+  components: string,
+  security: string | undefined,
+): readonly string[] {
+  const own = distributions[distribution].security;
   const release = `deb ${mirror} ${suite} ${components}`;
   if (unreleased.has(suite)) return [release];
   const fixes = security === 'none' ? [] : [`deb ${security ?? own} ${suite}-security ${components}`];
   return [release, `deb ${mirror} ${suite}-updates ${components}`, ...fixes];
-}
-
-/**
- * Finds a full mirror of the distribution (e.g. ending in `/debian`, not a snapshot) in the contents of the host's apt
- * sources. Falls back to the official one.
- */
-export function hostMirror(distribution: Distribution, sources: readonly string[]): string {
-  const { directory, security, mirror: own } = distributions[distribution];
-  for (const text of sources) {
-    for (const line of text.split('\n')) {
-      if (/^\s*#/.test(line) || !/^\s*(URIs:|deb\s)/.test(line)) continue;
-      const addresses = line.match(/https?:\/\/[^\s]+/g) ?? [];
-      const mirror = addresses.find(
-        (address) =>
-          directory.test(address) && !/^https?:\/\/snapshot\./.test(address) && !address.startsWith(security),
-      );
-      if (mirror !== undefined) return mirror.replace(/\/$/, '');
-    }
-  }
-  return own;
 }

@@ -48,6 +48,8 @@ export interface Recipe {
   readonly kernel: string;
   /** Kernel modules to include in the initramfs. */
   readonly modules: ModuleChoice;
+  /** True if the initramfs gets the firmware that wired NICs need. Only Debian has it in small packages. */
+  readonly hasNicFirmware: boolean;
   readonly exclude: readonly string[];
   readonly locale: Locale;
   /** Translation package names without the language suffix. */
@@ -118,6 +120,7 @@ const keysSchema = z.strictObject({
   packages: z.array(packageSchema),
   kernel: packageSchema.optional(),
   modules: z.union([z.literal('all'), z.array(z.enum(classNames))], { error: moduleClassError }),
+  nic_firmware: z.boolean('expected true or false').optional(),
   exclude: z.array(z.string().startsWith('/', 'expected a pattern that starts with /')).default([]),
   start: z.enum(['everything', 'needed'], 'expected everything or needed').optional(),
   language: serverOrPattern(localePatterns.language, 'a language with its country, such as de_DE'),
@@ -253,6 +256,7 @@ export function parseRecipe(text: string, path: string): Recipe {
     from: _,
     base = 'packages',
     distribution = 'debian',
+    nic_firmware: wantsNicFirmware = false,
     start,
     language,
     keyboard,
@@ -266,6 +270,7 @@ export function parseRecipe(text: string, path: string): Recipe {
     base,
     distribution,
     locale,
+    hasNicFirmware: wantsNicFirmware && distribution === 'debian',
     kernel: keys.kernel ?? distributions[distribution].kernel,
     keyring: keys.keyring,
     mirror: keys.mirror?.replace(/\/$/, ''),

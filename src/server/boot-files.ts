@@ -10,6 +10,7 @@ import type { Node } from '../farm/config/farm.ts';
 import { ImageParts } from '../farm/images/image-parts.ts';
 import type { BootStage } from '../farm/machines/observed.ts';
 import type { LiveFarm } from '../farm/published/live.ts';
+import { commonInitramfsFile } from '../image/boot/common-initramfs.ts';
 import { type TftpFile, tftpBytes, tftpFileBelow } from '../protocols/tftp/tftp-files.ts';
 
 export type BootFileBody =
@@ -44,7 +45,7 @@ export interface BootFiles {
 
 /** Matches an image's boot files. Nothing else in an image is served. */
 const imageFile =
-  /^images\/([a-z0-9][a-z0-9._-]*\/[0-9a-f]{12})\/((?:kernel|initramfs|(?:root\.squashfs|boot\.pack)(?:\.pieces)?)(?:\.sig)?|initramfs-[\w-]*|kernel\.nbi|loaders\/[\w.-]+)$/;
+  /^images\/([a-z0-9][a-z0-9._-]*\/[0-9a-f]{12})\/((?:kernel|initramfs|(?:root\.squashfs|boot\.pack)(?:\.pieces)?)(?:\.sig)?|initramfs\.common|initramfs-[\w-]*|kernel\.nbi|loaders\/[\w.-]+)$/;
 /** Matches the bare file names that loaders use to request additional files. */
 const bareLoader = /^(?:[\w-]+\.(?:kpxe|pxe|efi|0|c32|nbi)|memtest)$/i;
 
@@ -114,7 +115,7 @@ export function bootFiles(
     return {
       body: { kind: 'file', directory: images, path: `${version}/${file}` },
       stage: file.startsWith('loaders/') ? 'loader' : 'kernel',
-      detail: file.replace('loaders/', ''),
+      detail: file === commonInitramfsFile ? 'initramfs' : file.replace('loaders/', ''),
     };
   };
 

@@ -13,11 +13,22 @@ import { CoalescingRunner } from '../farm/published/coalescing-runner.ts';
 import { imagesOf } from '../farm/published/file-owners.ts';
 import type { FollowedFarm, Published } from '../farm/published/live.ts';
 import { runInWorker } from '../farm/run-in-worker.ts';
+import { commonInitramfsFile } from '../image/boot/common-initramfs.ts';
 import { partsFile, partsIndexFile } from '../image/boot/initramfs-parts.ts';
 import { squashfsFile } from '../image/manifest.ts';
 
 const pollIntervalMs = 2000;
-const watched = ['.', 'manifest.json', 'root.mtree', 'kernel', 'initramfs', partsFile, partsIndexFile, squashfsFile];
+const watched = [
+  '.',
+  'manifest.json',
+  'root.mtree',
+  'kernel',
+  'initramfs',
+  commonInitramfsFile,
+  partsFile,
+  partsIndexFile,
+  squashfsFile,
+];
 const noProblems: ImageProblems = { damaged: [], misplaced: [] };
 
 export class ImageWatch {

@@ -92,6 +92,7 @@ export class ServerState {
       packedRoot: ({ name, version }) => images.packedRoot(`${name}/${version}`),
       parts: this.imageParts,
       moduleArgs: (one, version) => this.moduleOptions.of(farm, overlay, one, version).kernelArgs,
+      isFirstBoot: ({ name }) => bootTracker.modules.isFirstBoot(name),
       modules: ({ name }) => {
         const modules = bootTracker.modules.of(name);
         return modules && [...modules, ...trustOf(farm).kernelModules];

@@ -278,6 +278,20 @@ describe.skipIf(busybox === undefined)('a node', () => {
   });
 });
 
+describe.skipIf(busybox === undefined)('the common initramfs', () => {
+  const omitting = (device: string) => ({ 'etc/farm/omitted-drivers': `pci:v00008086d0000${device}sv*bc*i* qede\n` });
+  const otherNic = 'BOOTIF=01-52-54-00-fa-00-99';
+
+  test.each<[string, Machine, boolean]>([
+    ['reboots if it lacks the driver of the only card', { nic: 'none', more: omitting('100E') }, true],
+    ['reboots before it tries another card', { commandLine: otherNic, leases: [farm], more: omitting('100E') }, true],
+    ['boots if it has the driver of the boot NIC', { leases: [farm], more: omitting('100E') }, false],
+    ['stays if the whole one has no driver either', { nic: 'none', more: omitting('1234') }, false],
+  ])('%s', (_what, machine, reboots) => {
+    expect(boot({ ...machine, seconds: 20 }).output.endsWith('rebooting once to get it\nrebooted\n')).toBe(reboots);
+  });
+});
+
 describe.skipIf(busybox === undefined)('a partial initramfs', () => {
   const otherNic = 'BOOTIF=01-52-54-00-fa-00-99';
 

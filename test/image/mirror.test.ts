@@ -1,38 +1,6 @@
-// Tests mirror selection for image builds.
+// Tests the apt sources of an image.
 import { expect, test } from 'vitest';
-import { hostMirror, sourceLines } from '../../src/image/mirror.ts';
-
-test.each<[string, string[], string]>([
-  ['no sources at all', [], 'http://deb.debian.org/debian'],
-  [
-    'a site mirror in one line',
-    ['# deb http://old/debian x main\ndeb [arch=amd64] http://mirror.site/debian bookworm main\n'],
-    'http://mirror.site/debian',
-  ],
-  [
-    'a site mirror as deb822',
-    ['Types: deb\nURIs: https://mirror.site/pub/debian/\nSuites: bookworm\n'],
-    'https://mirror.site/pub/debian',
-  ],
-  [
-    'security before the mirror',
-    ['deb http://security.debian.org/debian-security bookworm-security main', 'URIs: http://mirror.site/debian'],
-    'http://mirror.site/debian',
-  ],
-  [
-    'a snapshot of one day',
-    ['URIs: http://snapshot.debian.org/archive/debian/20250520T000000Z\nURIs: http://snapshot.site/debian\n'],
-    'http://deb.debian.org/debian',
-  ],
-  ['another distribution', ['deb http://archive.ubuntu.com/ubuntu noble main'], 'http://deb.debian.org/debian'],
-  [
-    'sources of source packages only',
-    ['deb-src http://mirror.site/debian bookworm main'],
-    'http://deb.debian.org/debian',
-  ],
-])('with %s an image is built from %s', (_what, sources, mirror) => {
-  expect(hostMirror('debian', sources)).toBe(mirror);
-});
+import { sourceLines } from '../../src/image/mirror.ts';
 
 test('an image has the release, its updates and its security fixes', () => {
   expect(sourceLines('debian', 'trixie', 'http://mirror.site/debian', [], undefined)).toEqual([
@@ -50,17 +18,6 @@ test("an image has its recipe's components in addition to the required ones", ()
       'deb http://deb.debian.org/debian-security trixie-security main non-free-firmware',
     ]);
   }
-});
-
-test.each<[string, string[], string]>([
-  ['none of its own', ['deb http://deb.debian.org/debian trixie main'], 'http://archive.ubuntu.com/ubuntu'],
-  [
-    'a site mirror behind the security archive',
-    ['deb http://security.ubuntu.com/ubuntu noble-security main\ndeb http://mirror.site/ubuntu noble main'],
-    'http://mirror.site/ubuntu',
-  ],
-])('an Ubuntu image, on a server with %s, is built from the right mirror', (_what, sources, mirror) => {
-  expect(hostMirror('ubuntu', sources)).toBe(mirror);
 });
 
 test('an Ubuntu image has universe too, where most loaders are', () => {

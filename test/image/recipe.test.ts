@@ -44,6 +44,7 @@ files:
     expect(parseRecipe(text, join(directory, 'small.yaml'))).toEqual({
       name: 'small',
       locale: {},
+      hasNicFirmware: false,
       translations: [],
       repositories: [],
       scripts: [],

@@ -44,11 +44,11 @@ interface Outcome {
 
 function run(
   args: readonly string[],
-  options: { readonly input?: string; readonly as?: number; readonly path?: string } = {},
+  options: { readonly input?: string; readonly as?: number; readonly path?: string; readonly env?: object } = {},
 ): Outcome {
   const as = options.as === undefined ? {} : { uid: options.as, gid: options.as };
   const { path = systemPath, input = '' } = options;
-  const env = { ...process.env, PATH: path };
+  const env = { ...process.env, PATH: path, ...options.env };
   const { status, stdout, stderr } = spawnSync(process.execPath, [command, '-C', farm, ...args], {
     encoding: 'utf8',
     input,
@@ -140,6 +140,15 @@ describe('an installer in an image', () => {
     expect(readFileSync(join(images, 'tiny/current/root/etc/copy'), 'utf8')).toBe('bound\n'.repeat(3));
     expect(paths(current()).filter((path) => path !== 'etc/copy')).toEqual(paths(first));
     expect(readdirSync(source)).toEqual(['a']);
+  });
+
+  it("gets the proxy of the server's apt and environment, of which the image keeps nothing", () => {
+    const line = 'Acquire::http::Proxy "http://anna:secret@proxy.test";';
+    writeFileSync(join(source, 'apt.conf'), line);
+    const env = { APT_CONFIG: join(source, 'apt.conf'), no_proxy: 'lan.test' };
+    const script = 'cat "$APT_CONFIG"; echo "$no_proxy"; echo new >/etc/copy';
+    expect(run(['image', 'exec', 'tiny', '--', 'sh', '-ec', script], { env }).stdout).toBe(`${line}\nlan.test\n`);
+    expect(paths(current()).filter((path) => path !== 'etc/copy')).toEqual(paths(first));
   });
 
   it('writes to a bind unless that is read-only', () => {

@@ -137,10 +137,10 @@ describe('a root directory', () => {
     });
   });
 
-  it('names a module whose firmware it lacks', () => {
-    expect(importByCommand().stdout).not.toContain('no firmware');
+  it('records a module whose firmware it lacks, without a note if few PCs need it', async () => {
     writeFileSync(join(top, 'root/usr/lib/modules/6.1.0-10/kernel/fs/nfs.ko'), '\x7fELF\x01firmware=card.bin\0');
-    expect(importByCommand().stdout).toContain('note: no firmware for the drivers nfs;');
+    expect(importByCommand().stdout).not.toContain('no firmware');
+    expect((await imported(join(top, 'root'))).manifest.initramfs.lacksFirmware).toEqual(['nfs']);
   });
 });
 

@@ -52,8 +52,8 @@ afterAll(async () => {
 });
 
 describe('a container image', () => {
-  it('is imported with no note but that about firmware', () => {
-    expect(importOutput.match(/^note: .*/gm)).toEqual([expect.stringMatching(/^note: no firmware for the drivers /)]);
+  it('is imported without a note', () => {
+    expect(importOutput.match(/^note: .*/gm)).toBeNull();
     expect(importOutput.match(/^\S.*?(?= {2,}(no|partly) )/gm)).toEqual(['Slurm']);
     expect(importOutput).toMatch(/image container [0-9a-f]{12}, kernel 6\.\S+-amd64/);
   });

@@ -3,8 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { hostSources } from '../../src/image/making/bootstrap.ts';
-import { hostMirror } from '../../src/image/mirror.ts';
+import { hostMirror } from '../../src/image/apt/host-mirror.ts';
 import { farm, labOf, makeFarm, waitForNodes } from '../support/farm-under-test.ts';
 
 it('an OpenRC root boots, and its agent reports the node as up', async () => {
@@ -13,7 +12,7 @@ it('an OpenRC root boots, and its agent reports the node as up', async () => {
   const packages = 'sysvinit-core,openrc,nodejs,kmod,iproute2';
   execFileSync(
     'mmdebstrap',
-    ['--quiet', '--variant=apt', `--include=${packages}`, 'trixie', root, hostMirror('debian', hostSources())],
+    ['--quiet', '--variant=apt', `--include=${packages}`, 'trixie', root, hostMirror('debian')],
     {
       stdio: 'inherit',
       timeout: 500_000,

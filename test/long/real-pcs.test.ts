@@ -1,13 +1,10 @@
-// Runs PCs from power-on to shutdown with no unit masked and a wrong hardware clock: each NIC that QEMU can boot from,
-// with BIOS and UEFI. To run one: npm run test:long -- real-pcs -t 'uefi e1000e:'
-import { spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { mac } from '../../src/base/addresses.ts';
 import type { Lab } from '../../src/lab/lab.ts';
 import { type NicModel, nicModels } from '../../src/lab/lab-plan.ts';
-import { command, farm, labOf, makeFarm, onConsole, waitForNodes } from '../support/farm-under-test.ts';
+import { farm, labOf, makeFarm, onConsole, waitForNodes } from '../support/farm-under-test.ts';
 import { bootCompletely, setProfile, shutDownCleanly, stepSeconds } from './real-pcs/checks.ts';
 
 const drivers: Readonly<Record<NicModel, string>> = {
@@ -88,23 +85,14 @@ for (const { name, firmware, card, rtc } of pcs) {
     expect(Number(seconds) * 1000).toBeLessThan(answered + 5000);
     expect(rtcDate).toBe(rtc.slice(0, 10));
 
-    // The agent has survived the step of the clock. Of these NICs, only the 82559 asks for firmware.
-    const lacking = card === 'i82559er' ? [{ kind: 'network', id: '8086:1209', firmware: 'e100/d101s_ucode.bin' }] : [];
+    // The agent has survived the step of the clock. The 82559 asks for firmware, which the image has.
     const [node] = await waitForNodes(
       directory,
       [name],
-      ({ stage, lastSeen = 0, agent }) =>
-        stage === 'up' &&
-        lastSeen > answered &&
-        agent?.takesJobs === true &&
-        (agent.lackingDevices?.length ?? 0) >= lacking.length,
+      ({ stage, lastSeen = 0, agent }) => stage === 'up' && lastSeen > answered && agent?.takesJobs === true,
       stepSeconds,
     );
-    expect(node?.agent?.lackingDevices ?? []).toEqual(lacking);
-    if (lacking.length > 0) {
-      const doctor = spawnSync(process.execPath, [command, '-C', directory, 'doctor'], { encoding: 'utf8' });
-      expect(doctor.stdout).toContain('add the package firmware-intel-misc to image debian-13');
-    }
+    expect(node?.agent?.lackingDevices ?? []).toEqual([]);
 
     await shutDownCleanly(lab, directory, name);
   }, 1_800_000);

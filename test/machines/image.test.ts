@@ -8,14 +8,15 @@ import type { AddressInfo } from 'node:net';
 import { release as hostRelease, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, onTestFinished, test } from 'vitest';
-import { debianPackageOf } from '../../src/farm/explain/hardware/firmware-packages.ts';
 import { findVersion, manifestOf } from '../../src/farm/images/stored-images.ts';
+import { debianPackageOf, nicFirmwarePatterns } from '../../src/image/boot/firmware-packages.ts';
 import { unpackInitramfs } from '../../src/image/boot/initramfs-compression.ts';
 import { parseMtree } from '../../src/image/formats/mtree.ts';
 import { versionOf } from '../../src/image/manifest.ts';
 import { labKernelArgs } from '../../src/lab/lab.ts';
 import { labCpuModel } from '../../src/lab/qemu.ts';
 import { imageBase } from '../../src/tree/image-base.ts';
+import { globMatches } from '../../src/tree/tags/glob.ts';
 import { makeFarm } from '../support/farm-under-test.ts';
 import { itInLongForm } from '../support/long-form.ts';
 import { insertedModules, nameOf, wiredNicDrivers } from './nic-drivers.ts';
@@ -33,6 +34,7 @@ describe('a built image', () => {
       'boot.pack',
       'boot.pack.pieces',
       'initramfs',
+      'initramfs.common',
       'initramfs.json',
       'initramfs.parts',
       'kernel',
@@ -113,8 +115,10 @@ describe('every wired NIC driver', () => {
     for (const { name, modules, firmware } of drivers) {
       expect.soft(loaded, name).toContain(name);
       expect.soft(present, name).toEqual(expect.arrayContaining([...modules]));
-      // The default image has no firmware.
-      expect.soft(image.manifest.initramfs.lacksFirmware?.includes(name), name).toBe(firmware.length > 0);
+      const added = firmware.filter((file) => nicFirmwarePatterns.some((pattern) => globMatches(pattern, file)));
+      for (const file of added) expect.soft(existsSync(join(top, 'lib/firmware', file)), file).toBe(true);
+      const isLacking = firmware.length > 0 && added.length === 0;
+      expect.soft(image.manifest.initramfs.lacksFirmware?.includes(name), name).toBe(isLacking);
       for (const file of firmware) expect.soft(debianPackageOf(file, image.manifest.suite), file).toBeDefined();
     }
     // Several drivers claim an RTL8139, and QEMU's USB NIC. They must get it in the same order as with udev.

@@ -34,7 +34,8 @@ interface Way {
 
 const http = (...files: readonly string[]) => files.map((file) => `http ${file}`);
 const tftp = (...files: readonly string[]) => files.map((file) => `tftp ${file}`);
-const kernel = ['IMAGE/kernel', 'IMAGE/initramfs'];
+const kernel = ['IMAGE/kernel', 'IMAGE/initramfs.common'];
+const whole = ['IMAGE/kernel', 'IMAGE/initramfs'];
 const partial = (driver: string) => ['IMAGE/kernel', `IMAGE/initramfs-${driver}`];
 
 const ways: Readonly<Record<string, Way>> = {
@@ -43,7 +44,7 @@ const ways: Readonly<Record<string, Way>> = {
     machine: { firmware: 'bios', card: 'virtio-net-pci' },
     driver: 'e1000',
     asks: ['bios/ipxe', 'bios/none'],
-    gets: http('/boot/virtio.ipxe', ...partial('e1000'), '/boot/virtio.ipxe', ...kernel),
+    gets: http('/boot/virtio.ipxe', ...partial('e1000'), '/boot/virtio.ipxe', ...whole),
   },
   uefi: {
     machine: { firmware: 'uefi' },

@@ -25,6 +25,7 @@ const reviewed: Readonly<Record<string, Readonly<Record<string, number>>>> = {
     'src/farm/images/change-images.ts': 4,
     'src/helpers/image/add-files.sh': 1,
     'src/helpers/image/finish-root.sh': 1,
+    'src/helpers/image/unpack-firmware.sh': 1,
     'src/helpers/image/unpack-kernel.sh': 1,
     'src/image/boot/initramfs-compression.ts': 1,
     'src/image/boot/initramfs.ts': 1,

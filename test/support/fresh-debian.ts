@@ -1,13 +1,14 @@
 // A pristine Debian server in namespaces. Its instances start from a root that mmdebstrap has built once.
 import { type ChildProcessWithoutNullStreams, execFile, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { cgroupsTop } from '../../src/agent/jobs/proc/cgroups.ts';
 import { Cgroup } from '../../src/agent/jobs/self-contained/criu/cgroup.ts';
-import { hostMirror, sourceLines } from '../../src/image/mirror.ts';
+import { hostMirror } from '../../src/image/apt/host-mirror.ts';
+import { sourceLines } from '../../src/image/mirror.ts';
 import { registryCertificates } from './certificates.ts';
 import { top } from './farm-under-test.ts';
 
@@ -38,14 +39,7 @@ export function debianRoot(
 ): string {
   const root = join(top, '.farm', name);
   if (existsSync(root)) return root;
-  const lists = [
-    '/etc/apt/sources.list',
-    ...readdirSync('/etc/apt/sources.list.d').map((name) => join('/etc/apt/sources.list.d', name)),
-  ];
-  const mirror = hostMirror(
-    'debian',
-    lists.filter(existsSync).map((path) => readFileSync(path, 'utf8')),
-  );
+  const mirror = hostMirror('debian');
   const quick = ['--dpkgopt=force-unsafe-io', '--dpkgopt=path-exclude=/usr/share/doc/*', '--skip=cleanup/apt/lists'];
   rmSync(`${root}.new`, { recursive: true, force: true });
   const words = [

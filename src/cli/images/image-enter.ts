@@ -5,10 +5,12 @@ import { Command } from 'commander';
 import { FarmError } from '../../base/errors.ts';
 import { imagesDirectory } from '../../farm/config/directory.ts';
 import { findVersion, manifestOf } from '../../farm/images/stored-images.ts';
+import { aptProxyConfig } from '../../image/apt/proxy.ts';
+import { readSources } from '../../image/apt/sources.ts';
 import { translateImageError } from '../../image/failure.ts';
 import { parseBind } from '../../image/making/binds.ts';
 import { commitChanges, prepareCommit } from '../../image/making/commit-changes.ts';
-import { hasChanges, openChroot, requireRoot, runInChroot } from '../../image/making/enter.ts';
+import { hasChanges, lendAptConfig, openChroot, requireRoot, runInChroot } from '../../image/making/enter.ts';
 import { findNfsLimitations } from '../../image/making/nfs-limitations.ts';
 import { openBuildDirectory, removeBuild } from '../../image/publish.ts';
 import { imageKeyFile } from '../../server/node-files.ts';
@@ -73,6 +75,12 @@ async function enter(farm: string, reference: string, argv: readonly string[], o
     const signingKey =
       options.discard === true ? undefined : await prepareCommit(image, from, join(farm, imageKeyFile));
     const inside = openChroot(image, directory, from.manifest.kernel.release, join(building, 'inside'));
+    const proxyConfig = await aptProxyConfig({
+      urls: readSources(join(directory, 'root')).map(({ url }) => url),
+      onWarning: (message) => printNote(`warning: ${message}`),
+      signal: interrupts.signal,
+    });
+    lendAptConfig(inside, proxyConfig);
     const status = await runInChroot(inside, argv, binds, interrupts.signal);
     process.exitCode = status;
     if (options.discard === true || !hasChanges(inside)) {

@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
+import { commonInitramfsFile } from '../../image/boot/common-initramfs.ts';
 import { joinInitramfs, leafModules, type PartsIndex, readPartsIndex } from '../../image/boot/initramfs-parts.ts';
 import { piecesSuffix } from '../../image/boot/pieces.ts';
 import { imagesDirectory } from '../config/directory.ts';
@@ -35,6 +36,11 @@ export class ImageParts {
   hasModule(version: ImageVersion, name: string): boolean | undefined {
     const index = this.index(version);
     return index && Object.hasOwn(index.modules, name);
+  }
+
+  /** Returns the name of the initramfs for a first boot; undefined if that is the whole one. */
+  commonName(version: ImageVersion): string | undefined {
+    return existsSync(join(this.directory, version, commonInitramfsFile)) ? commonInitramfsFile : undefined;
   }
 
   /** Returns the name of the initramfs with just these modules; undefined if only the whole one will do. */

@@ -1,5 +1,6 @@
 // Remembers the kernel modules that each node's initramfs loaded, in the journal state/boot-modules, so that its next
-// initramfs can leave out all others. A boot with a partial initramfs that never reports back makes the server forget.
+// initramfs can leave out all others. A boot with a partial initramfs that never reports back gets the node the
+// whole one. That includes a first boot with the common initramfs.
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import * as z from 'zod';
@@ -23,7 +24,8 @@ export class BootModules {
   private readonly clock: Clock;
   private readonly log: Log;
   private readonly journal: Journal<Entry>;
-  private readonly modules = new Map<string, string[]>();
+  /** Has undefined for a node that needs the whole initramfs. */
+  private readonly modules = new Map<string, string[] | undefined>();
   /** When a node was sent to a partial initramfs that has not reported yet. */
   private readonly offeredAt = new Map<string, number>();
 
@@ -38,9 +40,14 @@ export class BootModules {
     );
   }
 
-  /** Returns undefined if the node needs the whole initramfs. */
+  /** Returns undefined if the node's modules are not known, or did not suffice. */
   of(node: string): readonly string[] | undefined {
     return this.hasFailed(node) ? undefined : this.modules.get(node);
+  }
+
+  /** Returns true if no boot of the node has reported its modules or failed yet. */
+  isFirstBoot(node: string): boolean {
+    return !this.modules.has(node) && !this.hasFailed(node);
   }
 
   /** Records that a node got a menu, which names a partial initramfs or not. */
@@ -49,7 +56,9 @@ export class BootModules {
     else if (this.hasFailed(node)) {
       this.log('warn', 'initramfs.whole', {
         node,
-        reason: 'its last boot, with only the drivers that it had needed, did not reach the network',
+        reason: this.modules.has(node)
+          ? 'its last boot, with only the drivers that it had needed, did not reach the network'
+          : 'its first boot, without the drivers that have large firmware, did not reach the network',
         modules: this.modules.get(node)?.join(' '),
       });
       this.store({ node });
@@ -66,13 +75,12 @@ export class BootModules {
   }
 
   private apply({ node, modules }: Entry): void {
-    if (modules === undefined) this.modules.delete(node);
-    else this.modules.set(node, modules);
+    this.modules.set(node, modules);
   }
 
   private store(entry: Entry): void {
     this.offeredAt.delete(entry.node);
-    if (isDeepStrictEqual(entry.modules, this.modules.get(entry.node))) return;
+    if (this.modules.has(entry.node) && isDeepStrictEqual(entry.modules, this.modules.get(entry.node))) return;
     this.apply(entry);
     try {
       this.journal.append(entry);

@@ -6,6 +6,7 @@ import * as z from 'zod';
 import { FarmError } from '../../base/errors.ts';
 import { afterCpio, type CpioEntry, decodeCpio, encodeCpio } from '../formats/cpio.ts';
 import { moduleName, readModuleIndex } from '../formats/modules.ts';
+import { commonEntries, commonInitramfsFile } from './common-initramfs.ts';
 import { firmwareOf } from './firmware.ts';
 import { compress, compressDrivers, compressionOf, unpackInitramfs } from './initramfs-compression.ts';
 
@@ -48,7 +49,10 @@ function damaged(path: string, cause?: unknown): FarmError {
   return new FarmError('image.damaged', `${path} is damaged`, 'build the image again', cause);
 }
 
-/** Adds initramfs.parts and initramfs.json to a version that is being built. Throws `program.*`. */
+/**
+ * Adds initramfs.parts and initramfs.json to a version that is being built, and initramfs.common if that differs from
+ * the whole. Throws `program.*`.
+ */
 export async function splitInitramfs(building: string, epoch: number, signal: AbortSignal): Promise<void> {
   const path = join(building, 'initramfs');
   const whole = readFileSync(path);
@@ -57,12 +61,19 @@ export async function splitInitramfs(building: string, epoch: number, signal: Ab
   const entries = decodeCpio(await unpackInitramfs(path, { signal }));
   const needs = dependenciesIn(entries);
   const inBase = new Set(rootModules.flatMap((name) => [name, ...(needs.get(name) ?? [])]));
-  const drivers = new Map([...filesByModule(entries)].filter(([name]) => !inBase.has(name)));
+  const files = filesByModule(entries);
+  const drivers = new Map([...files].filter(([name]) => !inBase.has(name)));
   const moved = new Set([...drivers.values()].flat());
   const mark: CpioEntry = { path: partialMark, mode: 0o644, kind: 'file', data: Buffer.alloc(0) };
   const archiveOf = (part: readonly CpioEntry[]): Buffer => encodeCpio(withDirectories(part), epoch);
   const kept = [...entries.filter((entry) => !moved.has(entry)), mark];
-  const base = await compress(compression, 'base', archiveOf(kept), signal);
+  const common = commonEntries(entries, files, needs);
+  const [base, commonBytes] = await Promise.all([
+    compress(compression, 'base', archiveOf(kept), signal),
+    common && compress(compression, 'whole', archiveOf(common), signal),
+  ]);
+  if (commonBytes !== undefined)
+    writeFileSync(join(building, commonInitramfsFile), Buffer.concat([microcode, commonBytes]));
   const others = await compressDrivers(
     compression,
     [...drivers.values()].map(archiveOf),

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
 import { removeTree } from '../../base/files/remove-tree.ts';
 import { run } from '../../base/processes.ts';
-import { type CpioEntry, cpioFile, encodeCpio } from '../formats/cpio.ts';
+import { type CpioEntry, cpioFile, decodeCpio, encodeCpio } from '../formats/cpio.ts';
 import {
   formatModulesAlias,
   formatModulesDep,
@@ -20,6 +20,7 @@ import {
 import type { ImageManifest } from '../manifest.ts';
 import { imagesSource } from '../recipe.ts';
 import { publicKeyPath } from '../sign.ts';
+import { addedFirmwareIn, addedFirmwareList, type FirmwareFiles, formatAddedFirmware } from './added-firmware.ts';
 import { packProgram } from './boot-pack.ts';
 import { appletPaths } from './busybox.ts';
 import { findFirmware } from './firmware.ts';
@@ -43,6 +44,8 @@ export interface InitramfsOptions {
   readonly rootDirectory: string;
   /** Directory lib/firmware of the root, which may be missing. */
   readonly firmwareDirectory: string;
+  /** Firmware for the drivers whose files the root lacks. */
+  readonly extraFirmware?: FirmwareFiles;
   readonly modules: ModuleChoice;
   /** Path of a statically linked busybox. */
   readonly busybox: string;
@@ -118,7 +121,9 @@ export async function buildInitramfs(options: InitramfsOptions): Promise<Initram
   const firmware = findFirmware(
     new Map([...plain].map(([path, data]) => [moduleName(path), data])),
     options.firmwareDirectory,
+    options.extraFirmware,
   );
+  if (firmware.added.size > 0) addText(addedFirmwareList, formatAddedFirmware(firmware.added));
   for (const [path, data] of firmware.files) add({ path: `lib/firmware/${path}`, mode: 0o644, kind: 'file', data });
   const names = new Set(chosen.map(moduleName));
   const modprobe = modprobeRules(readModprobeFiles(options.rootDirectory))
@@ -157,6 +162,12 @@ export async function extractBusybox(initramfs: string, output: string, signal: 
   if (busybox === undefined)
     throw new FarmError('image.damaged', `${initramfs} has no busybox`, 'build the image again');
   writeFileSync(output, busybox, { mode: 0o755 });
+}
+
+/** Returns the firmware that an initramfs has besides its root's. Throws `FarmError` `image.damaged`, `program.*`. */
+export async function extractAddedFirmware(initramfs: string, signal: AbortSignal): Promise<FirmwareFiles> {
+  const entries = decodeCpio(await unpackInitramfs(initramfs, { signal }));
+  return new Map(addedFirmwareIn(entries).map(({ path, data }) => [path, data]));
 }
 
 /** Adds busybox, and a link for each of its applets where busybox would install it or the kernel calls it. */

@@ -108,8 +108,8 @@ const genericCommandLine = 'console=ttyS0,115200 console=tty0';
  * Writes kernel.nbi from the kernel and initramfs in `building`. Throws `FarmError` `image.kernel` for a kernel that
  * does not fit in such a file.
  */
-export function writeNetBootImage(building: string): void {
-  writeNbi(join(building, 'kernel'), join(building, 'initramfs'), genericCommandLine, join(building, 'kernel.nbi'));
+export function writeNetBootImage(building: string, initramfs = 'initramfs'): void {
+  writeNbi(join(building, 'kernel'), join(building, initramfs), genericCommandLine, join(building, 'kernel.nbi'));
 }
 
 function writeNbi(kernelPath: string, initramfsPath: string | undefined, commandLine: string, to: string): void {

@@ -24,12 +24,13 @@ export function aptFailure(lines: readonly string[], suite: string): FarmError |
   }
   const [absent] = found(/^E: The repository '(.*)' does not have a Release file/);
   if (absent !== undefined) {
-    const hint = 'correct its address and suite: in the recipe; a flat repository has suite: ./';
+    const hint =
+      "correct its address and suite: in the recipe, or name a mirror: if it is this server's; a flat repository has suite: ./";
     return new FarmError('program.failed', `apt finds no repository ${absent}`, hint);
   }
   const [unfetched] = found(/^E: Failed to fetch (\S+) +(.*)/);
   if (unfetched === undefined) return undefined;
   const hint =
-    'the server needs the internet for a build: try apt-get update; behind a proxy set http_proxy; or correct mirror:, suite: or repositories: in the recipe';
+    'the server needs the internet for a build: try apt-get update; behind a proxy set Acquire::http::Proxy in /etc/apt/apt.conf, or http_proxy; or correct mirror:, suite: or repositories: in the recipe';
   return new FarmError('program.failed', `apt cannot fetch ${unfetched}`, hint);
 }

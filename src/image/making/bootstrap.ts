@@ -2,17 +2,17 @@
 // in a staging directory of the same stream.
 
 import { spawn } from 'node:child_process';
-import { existsSync, readFileSync, statfsSync } from 'node:fs';
+import { existsSync, statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import type { Readable } from 'node:stream';
-import { FarmError, unlessError } from '../../base/errors.ts';
-import { listDirectory } from '../../base/files/list-directory.ts';
+import { FarmError } from '../../base/errors.ts';
 import { canBuildImages, makeImageCommand } from '../../base/installed/packages.ts';
 import { isInstalled, run } from '../../base/processes.ts';
 import type { AccountId } from '../account-ids.ts';
+import { hostMirror } from '../apt/host-mirror.ts';
+import { aptProxyConfig, withoutPasswords } from '../apt/proxy.ts';
 import { isDiskFullMessage, isSystemError } from '../failure.ts';
-import { distributions, hostMirror, sourceLines } from '../mirror.ts';
+import { distributions, sourceLines } from '../mirror.ts';
 import type { Recipe } from '../recipe.ts';
 import { aptFailure } from './apt-failure.ts';
 import { type BuildMode, rootNamespaces } from './build-mode.ts';
@@ -35,6 +35,7 @@ interface BootstrapOptions {
    */
   readonly temporaryDirectory: string;
   readonly onProgress: (detail: string) => void;
+  readonly onWarning: (message: string) => void;
   readonly signal: AbortSignal;
 }
 
@@ -62,7 +63,10 @@ export async function bootstrap<T>(
   if (recipe.base === 'busybox') await run('depmod', ['--version'], { signal: options.signal });
   const { mode } = options;
   const isRoot = mode !== 'unshare';
-  const args = bootstrapArguments(recipe, mode, prepareHooks(recipe, options.ids, options.temporaryDirectory));
+  const mirror = recipe.mirror ?? hostMirror(recipe.distribution);
+  const proxyConfig = await aptProxyConfig({ ...options, urls: repositoryUrls(recipe, mirror) });
+  const hooks = prepareHooks(recipe, { mirror, proxyConfig }, options.ids, options.temporaryDirectory);
+  const args = bootstrapArguments(recipe, mirror, mode, hooks);
   const temporary = isRoot ? { TMPDIR: options.temporaryDirectory } : {};
   options.signal.throwIfAborted();
   // As root, an interrupted mmdebstrap leaks mounts of /dev/shm, /sys and others, so give it private namespaces
@@ -97,7 +101,7 @@ export async function bootstrap<T>(
     lastOutputAt = performance.now();
     const lines = (partial + chunk).split(/[\r\n]+/);
     partial = lines.pop() ?? '';
-    for (const line of lines) {
+    for (const line of lines.map(withoutPasswords)) {
       const note = /^I: (.*)/.exec(line)?.[1];
       isFull ||= isDiskFullMessage(line); // appears long before the lines we retain
       if (isReportLine(line)) reportLines.push(line);
@@ -130,6 +134,11 @@ export async function bootstrap<T>(
   return result.value;
 }
 
+function repositoryUrls({ distribution, security, repositories }: Recipe, mirror: string): string[] {
+  const fixes = security === 'none' ? [] : [security ?? distributions[distribution].security];
+  return [mirror, ...fixes, ...repositories.map(({ url }) => url)];
+}
+
 function failure(recipe: Recipe, args: readonly string[], status: string, stderrLines: readonly string[]): FarmError {
   const known = stderrLines.some(isDiskFullMessage) ? undefined : aptFailure(stderrLines, recipe.suite);
   const call = args.filter((arg) => !/^--\w+-hook=/.test(arg)).join(' ');
@@ -138,7 +147,7 @@ function failure(recipe: Recipe, args: readonly string[], status: string, stderr
     new FarmError(
       'program.failed',
       `mmdebstrap exited with ${status}:\n  ${stderrLines.join('\n  ')}`,
-      `the call was: mmdebstrap ${call}`,
+      `the call was: mmdebstrap ${withoutPasswords(call)}`,
     )
   );
 }
@@ -156,9 +165,8 @@ function hasFreeSpace(directory: string): boolean {
 /** Trailing stderr lines quoted on failure. */
 const quotedLines = 20;
 
-function bootstrapArguments(recipe: Recipe, mode: BuildMode, hooks: readonly string[]): string[] {
+function bootstrapArguments(recipe: Recipe, mirror: string, mode: BuildMode, hooks: readonly string[]): string[] {
   const { base, distribution, suite } = recipe;
-  const mirror = recipe.mirror ?? hostMirror(distribution, hostSources());
   // The image's own apt needs certificates to read such a repository later.
   const needsTls = base === 'packages' && recipe.repositories.some(({ url }) => url.startsWith('https:'));
   return [
@@ -195,10 +203,4 @@ function keyringOf(recipe: Recipe): string {
       ? `install ${keyringPackage} (on Debian 12, the version from Debian 13); or name the file with keyring: in the recipe`
       : 'correct the recipe',
   );
-}
-
-export function hostSources(): string[] {
-  const read = (path: string): string => unlessError(['ENOENT'], () => readFileSync(path, 'utf8')) ?? '';
-  const names = listDirectory('/etc/apt/sources.list.d').filter((name) => /\.(list|sources)$/.test(name));
-  return [read('/etc/apt/sources.list'), ...names.sort().map((name) => read(join('/etc/apt/sources.list.d', name)))];
 }

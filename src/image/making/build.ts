@@ -6,6 +6,8 @@ import { join, resolve } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
 import type { AccountId } from '../account-ids.ts';
 import { addBusyboxRoot, isExcludedFromBusyboxRoot } from '../boot/busybox.ts';
+import { readFirmware } from '../boot/firmware.ts';
+import { nicFirmwarePackages } from '../boot/firmware-packages.ts';
 import { buildInitramfs, kernelRelease } from '../boot/initramfs.ts';
 import { parseKernelConfig } from '../boot/kernel-config.ts';
 import { installLoaders, writeNetBootImage } from '../boot/loader-packages.ts';
@@ -45,6 +47,7 @@ export interface BuildOptions {
   readonly agent?: AgentProgram;
   /** Tells how the packages will be installed. */
   readonly onMode?: (mode: BuildMode) => void;
+  readonly onWarning?: (message: string) => void;
   readonly onProgress: OnProgress;
   readonly signal: AbortSignal;
 }
@@ -60,6 +63,8 @@ const steps = [
 interface BuildResult extends BuiltImage {
   /** Says why the agent snapshot is missing. */
   readonly lacksSnapshot: string | undefined;
+  /** The packages of `nic_firmware` that could not be downloaded. */
+  readonly missingFirmware: readonly string[];
   /** Programs that lose their file capabilities on an NFS root. */
   readonly losingCapabilities: readonly string[];
 }
@@ -85,8 +90,7 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
       mode,
       options.recordedIds?.(recipe.name) ?? [],
       building,
-      onProgress,
-      options.signal,
+      options,
     );
     onProgress(steps[2]);
     await packSquashfs({
@@ -125,6 +129,9 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
     return {
       ...(await finalizeImage(building, imageDirectory, about, options.signingKey, options.signal)),
       lacksSnapshot,
+      missingFirmware: recipe.hasNicFirmware
+        ? nicFirmwarePackages(recipe.suite).filter((name) => !(name in boot.packages))
+        : [],
       losingCapabilities: programsWithCapabilities(attributes, entries),
     };
   } catch (error) {
@@ -139,8 +146,7 @@ async function makeRoot(
   mode: BuildMode,
   ids: readonly AccountId[],
   building: string,
-  onProgress: OnProgress,
-  signal: AbortSignal,
+  { onProgress, onWarning = () => {}, signal }: BuildOptions,
 ) {
   const aside = join(building, 'aside');
   const root = new RootWriter(join(building, 'root'));
@@ -149,7 +155,7 @@ async function makeRoot(
   mkdirSync(temporaryDirectory);
   const { attributes, lost: lostAttributes } = await bootstrap(
     recipe,
-    { mode, ids, temporaryDirectory, onProgress: (detail) => onProgress(steps[0], detail), signal },
+    { mode, ids, temporaryDirectory, onWarning, onProgress: (detail) => onProgress(steps[0], detail), signal },
     (tar) =>
       unpack(tar, {
         route: (path) => {
@@ -227,6 +233,7 @@ async function makeBootFiles(
     config: configFile === undefined ? undefined : parseKernelConfig(readFileSync(configFile, 'latin1')),
     rootDirectory: join(building, 'root'),
     firmwareDirectory: join(building, 'root/usr/lib/firmware'),
+    extraFirmware: readFirmware(join(aside, 'firmware')),
     modules: recipe.modules,
     busybox: busyboxIn(aside),
     workDirectory: join(building, 'modules'),

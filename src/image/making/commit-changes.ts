@@ -4,7 +4,7 @@ import type { KeyObject } from 'node:crypto';
 import { copyFileSync, cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
-import { buildInitramfs, extractBusybox } from '../boot/initramfs.ts';
+import { buildInitramfs, extractAddedFirmware, extractBusybox } from '../boot/initramfs.ts';
 import { readKernelConfig } from '../boot/kernel-config.ts';
 import { writeNetBootImage } from '../boot/loader-packages.ts';
 import { isModprobeDirectory } from '../boot/modprobe-config.ts';
@@ -207,6 +207,7 @@ export async function updateBootFiles(
     config: readKernelConfig(files, root, release),
     rootDirectory: root,
     firmwareDirectory: join(root, modules, '../../firmware'),
+    extraFirmware: await extractAddedFirmware(join(directory, 'initramfs'), signal),
     modules: manifest.initramfs.choice ?? loadRecipe('debian-13').modules,
     busybox,
     workDirectory: join(building, 'modules'),

@@ -11,6 +11,7 @@ import { missingCapabilities } from '../../base/installed/privileges.ts';
 import { shellProgram } from '../../base/shell.ts';
 import enterImage from '../../helpers/image/enter.sh' with { type: 'text' };
 import packImage from '../../helpers/image/pack.sh' with { type: 'text' };
+import { proxyVariables } from '../apt/proxy.ts';
 import { readProgramTar } from '../root/root-source.ts';
 import type { Bind } from './binds.ts';
 import { kernelTools, withoutInitrd } from './kernel-tools.ts';
@@ -36,6 +37,9 @@ const dieWithParentArgs = ['--pdeathsig', 'KILL'];
  * control. This also directs Ctrl-C to the command.
  */
 const jobControlScript = /* sh */ `set -m; setpriv ${dieWithParentArgs.join(' ')} "$@"`;
+
+/** enter.sh copies the workspace's tools/ to /run/farm-tools. */
+const aptConfigName = 'apt.conf';
 
 /** A line or two from mount(8). */
 const maxErrorLength = 2000;
@@ -63,6 +67,11 @@ export function openChroot(image: string, versionDirectory: string, release: str
   for (const [name, text] of Object.entries({ ...kernelTools, release: `${release}\n` }))
     writeFileSync(join(work, 'tools', name), text);
   return { image, release, squashfs, work };
+}
+
+/** Gives the image's apt these lines of apt.conf. They are on a tmpfs there, and the image's own settings win. */
+export function lendAptConfig({ work }: ImageChroot, config: string): void {
+  if (config !== '') writeFileSync(join(work, 'tools', aptConfigName), config);
 }
 
 /** Throws `image.privilege` for any user but root. */
@@ -133,8 +142,8 @@ export async function runInChroot(
   );
 }
 
-/** A clean environment; only TERM is inherited. */
-function environment({ image, release }: ImageChroot): NodeJS.ProcessEnv {
+/** A clean environment; only TERM and the proxy are inherited. */
+function environment({ image, release, work }: ImageChroot): NodeJS.ProcessEnv {
   return {
     PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
     HOME: '/root',
@@ -145,6 +154,8 @@ function environment({ image, release }: ImageChroot): NodeJS.ProcessEnv {
     FARM_IMAGE: image,
     FARM_KERNEL: release,
     ...withoutInitrd,
+    ...proxyVariables(),
+    ...(existsSync(join(work, 'tools', aptConfigName)) && { APT_CONFIG: `/run/farm-tools/${aptConfigName}` }),
     debian_chroot: image, // shown in the prompt of Debian's bash
     PS1: `(${image}) \\w # `,
   };

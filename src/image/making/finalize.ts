@@ -5,8 +5,9 @@ import { createReadStream, existsSync, readdirSync, readFileSync, statSync, writ
 import { dirname, join } from 'node:path';
 import { makeWorldReadable } from '../../base/files/owner.ts';
 import { writeBootPack } from '../boot/boot-pack.ts';
+import { commonInitramfsFile } from '../boot/common-initramfs.ts';
 import { partsFile, partsIndexFile, splitInitramfs } from '../boot/initramfs-parts.ts';
-import { loaderContents } from '../boot/loader-packages.ts';
+import { loaderContents, writeNetBootImage } from '../boot/loader-packages.ts';
 import { pieceList, piecesSuffix } from '../boot/pieces.ts';
 import { type BuiltImage, bootPackFile, type ImageManifest, squashfsFile, versionOf } from '../manifest.ts';
 import { publish } from '../publish.ts';
@@ -43,6 +44,8 @@ async function addDerivedFiles(
   // A root without modules depends on all drivers of the initramfs.
   const hasModules = readFileSync(join(building, 'root.mtree')).includes(`/modules/${kernel.release}/modules.devname `);
   if (initramfs.reportsModules === true && hasModules) await splitInitramfs(building, epoch, signal);
+  // An Etherboot ROM loads this file at every boot, and exists for none of the omitted cards.
+  if (existsSync(join(building, commonInitramfsFile))) writeNetBootImage(building, commonInitramfsFile);
   if (initramfs.usesPeers !== true) return;
   await writeBootPack(building, signal);
   for (const name of present(building, [bootPackFile, squashfsFile]))
@@ -64,7 +67,7 @@ async function signContents(key: KeyObject, building: string): Promise<void> {
 async function hashContents(building: string): Promise<ImageManifest['contents']> {
   const names = [
     ...['root.mtree', squashfsFile, 'kernel', 'initramfs'],
-    ...present(building, [bootPackFile, partsFile, partsIndexFile]),
+    ...present(building, [bootPackFile, commonInitramfsFile, partsFile, partsIndexFile]),
     ...readdirSync(building).filter((name) => name.endsWith(signatureSuffix) || name.endsWith(piecesSuffix)),
     ...loaderContents(building),
   ].sort();

@@ -14,11 +14,14 @@ import keepIds from '../../helpers/image/keep-ids.pl' with { type: 'text' };
 import mergeUsr from '../../helpers/image/merge-usr.sh' with { type: 'text' };
 import prepareRoot from '../../helpers/image/prepare-root.sh' with { type: 'text' };
 import runScript from '../../helpers/image/run-script.sh' with { type: 'text' };
+import unpackFirmware from '../../helpers/image/unpack-firmware.sh' with { type: 'text' };
 import unpackKernel from '../../helpers/image/unpack-kernel.sh' with { type: 'text' };
 import watchAccounts from '../../helpers/image/watch-accounts.sh' with { type: 'text' };
 import { type AccountId, formatIds } from '../account-ids.ts';
+import { nicFirmwarePackages, nicFirmwarePatterns } from '../boot/firmware-packages.ts';
 import { loaderPackages } from '../boot/loader-packages.ts';
 import { tarEnd, tarHead, tarPadding } from '../formats/tar.ts';
+import { componentLines } from '../mirror.ts';
 import type { Recipe } from '../recipe.ts';
 import type { RecipeFile } from '../recipe-file.ts';
 import { sourcesFile } from '../repositories.ts';
@@ -27,12 +30,28 @@ import { localeProgram } from './locale-arguments.ts';
 
 /**
  * Directory in the root for files that are not part of the image: the hooks' `inputs/`, the unpacked `kernel/`,
- * `busybox/` and loader packages, and the `packages` list.
+ * `firmware/`, `busybox/` and loader packages, and the `packages` list.
  */
 export const stagingDirectoryName = '.farm-build';
 
-/** Files that mmdebstrap copies from the build host; a node gets its own from the overlays. */
-export const hostFiles: ReadonlySet<string> = new Set(['etc/hostname', 'etc/resolv.conf']);
+/** Its name comes early, so that a recipe's own settings win. */
+const proxyConfigPath = 'etc/apt/apt.conf.d/00farm-proxy';
+
+/** Files from the build host, which are left out of the image. A node gets its own from the overlays. */
+export const hostFiles: ReadonlySet<string> = new Set(['etc/hostname', 'etc/resolv.conf', proxyConfigPath]);
+
+/**
+ * A proxy's password may be in apt_auth.conf(5). With absolute paths, the server's apt reads the server's files, and
+ * an apt inside the root reads the root's.
+ */
+const authConfig = 'Dir::Etc::netrc "/etc/apt/auth.conf";\nDir::Etc::netrcparts "/etc/apt/auth.conf.d";\n';
+
+/** What a build takes from the server's apt. */
+interface AptSettings {
+  readonly mirror: string;
+  /** Lines of apt.conf, or none. */
+  readonly proxyConfig: string;
+}
 
 /** mmdebstrap mounts the host's directories here, which a file in their place would empty. */
 const mountedPattern = /^(dev|proc|sys)$|^dev\/(shm|pts)(\/|$)/;
@@ -51,10 +70,16 @@ export function filesForScripts({ scripts, files }: Recipe): readonly RecipeFile
 }
 
 /** Writes the archive into the empty `directory`, and returns mmdebstrap's arguments. */
-export function prepareHooks(recipe: Recipe, ids: readonly AccountId[], directory: string): readonly string[] {
-  const hooks = hooksOf(recipe);
+export function prepareHooks(
+  recipe: Recipe,
+  { mirror, proxyConfig }: AptSettings,
+  ids: readonly AccountId[],
+  directory: string,
+): readonly string[] {
+  const hooks = hooksOf(recipe, mirror);
   const files = [
     ...recipe.repositories.map(sourcesFile),
+    ...(proxyConfig === '' ? [] : [proxyFile(proxyConfig)]),
     ...hooks.map(({ name, program }) => input(name, program)),
     ...Object.entries(kernelTools).map(([name, program]) => input(`tools/${name}`, program)),
     ...recipe.scripts.map(({ content }, index) => input(`script-${index}`, content)),
@@ -65,14 +90,14 @@ export function prepareHooks(recipe: Recipe, ids: readonly AccountId[], director
     input('files.tar', Buffer.concat(tarOf(filesForScripts(recipe), recipe.epoch))),
   ];
   const archive = join(directory, 'inputs.tar');
-  for (const part of tarOf(files, recipe.epoch)) appendFileSync(archive, part);
+  for (const part of tarOf(files, recipe.epoch)) appendFileSync(archive, part, { mode: 0o600 });
   return [
     `--setup-hook=tar-in ${quoted(archive)} /`,
     ...hooks.map(({ stage, name }) => `--${stage}-hook=sh "$1/${inputs}/${name}" "$1"`),
   ];
 }
 
-function hooksOf(recipe: Recipe): readonly Hook[] {
+function hooksOf(recipe: Recipe, mirror: string): readonly Hook[] {
   const { base, kernel, scripts } = recipe;
   const loaders = loaderPackages(recipe.distribution).join(' ');
   const hook = (stage: Hook['stage'], name: string, source: string, variables = {}): Hook => ({
@@ -85,6 +110,16 @@ function hooksOf(recipe: Recipe): readonly Hook[] {
     hook('extract', 'check-kernel', checkKernel),
     hook(base === 'busybox' ? 'extract' : 'essential', 'unpack-kernel', unpackKernel, { base, loaders }),
   ];
+  if (recipe.hasNicFirmware) {
+    const sources = componentLines(recipe.distribution, recipe.suite, mirror, 'non-free-firmware', recipe.security);
+    kernelHooks.push(
+      hook('extract', 'unpack-firmware', unpackFirmware, {
+        sources: sources.join('\n'),
+        packages: nicFirmwarePackages(recipe.suite).join(' '),
+        patterns: nicFirmwarePatterns.join(' '),
+      }),
+    );
+  }
   if (base === 'busybox') return [hook('setup', 'merge-usr', mergeUsr), ...kernelHooks];
   return [
     ...kernelHooks,
@@ -97,6 +132,10 @@ function hooksOf(recipe: Recipe): readonly Hook[] {
     ),
     hook('customize', 'finish-root', hookLibrary + finishRoot),
   ];
+}
+
+function proxyFile(config: string): RecipeFile {
+  return { path: proxyConfigPath, kind: 'file', content: Buffer.from(config + authConfig), mode: 0o600 };
 }
 
 function input(name: string, content: string | Buffer): RecipeFile {

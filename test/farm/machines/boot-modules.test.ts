@@ -65,3 +65,12 @@ test('after a partial initramfs that never reports, it gets the whole one, which
   await restart();
   expect(menu()).toBeUndefined();
 });
+
+test('a first boot that never reports gets the node the whole initramfs, also after a restart of the server', async () => {
+  modules.noteMenu('n1', true);
+  expect(modules.isFirstBoot('n1')).toBe(true);
+  now += 20_000;
+  expect([modules.isFirstBoot('n1'), menu(), events]).toEqual([false, undefined, ['initramfs.whole']]);
+  await restart();
+  expect(['n1', 'n2'].map((node) => modules.isFirstBoot(node))).toEqual([false, true]);
+});

@@ -4,8 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, realpathSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { removeTree } from '../../../src/base/files/remove-tree.ts';
-import { hostSources } from '../../../src/image/making/bootstrap.ts';
-import { hostMirror } from '../../../src/image/mirror.ts';
+import { hostMirror } from '../../../src/image/apt/host-mirror.ts';
 import { command, top } from '../../support/farm-under-test.ts';
 
 export const standIns: string = join(top, '.farm', 'stand-ins');
@@ -21,14 +20,14 @@ function debian(suite: string): string {
   if (existsSync(root)) return root;
   mkdirSync(standIns, { recursive: true });
   removeTree(`${root}.new`);
-  runScript('packages.sh', suite, `${root}.new`, hostMirror('debian', hostSources()));
+  runScript('packages.sh', suite, `${root}.new`, hostMirror('debian'));
   renameSync(`${root}.new`, root);
   return root;
 }
 
 function slurm(): string {
   const installed = join(standIns, 'slurm');
-  if (!existsSync(installed)) runScript('slurm.sh', debian('bookworm'), installed, hostMirror('debian', hostSources()));
+  if (!existsSync(installed)) runScript('slurm.sh', debian('bookworm'), installed, hostMirror('debian'));
   return installed;
 }
 

@@ -2,8 +2,8 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { hostSources } from '../../../src/image/making/bootstrap.ts';
-import { distributions, hostMirror } from '../../../src/image/mirror.ts';
+import { hostMirror } from '../../../src/image/apt/host-mirror.ts';
+import { distributions } from '../../../src/image/mirror.ts';
 
 export const diskStarted = 'the system on the disk starts';
 
@@ -11,7 +11,7 @@ export const diskStarted = 'the system on the disk starts';
 export function makeOldDisk(work: string): string {
   const run = (program: string, ...args: string[]) => execFileSync(program, args, { cwd: work, stdio: 'pipe' });
   mkdirSync(join(work, 'lists', 'partial'), { recursive: true });
-  const mirror = hostMirror('debian', hostSources());
+  const mirror = hostMirror('debian');
   writeFileSync(join(work, 'old.list'), `deb [signed-by=${distributions.debian.keyring}] ${mirror} bullseye main\n`);
   const apt = [
     `Etc::SourceList=${work}/old.list`,

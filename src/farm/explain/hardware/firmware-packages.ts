@@ -1,25 +1,6 @@
 // Names the package that has a firmware file, in an image's distribution.
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { debianPackageOf, notPackaged } from '../../../image/boot/firmware-packages.ts';
 import type { ImageManifest } from '../../../image/manifest.ts';
-import { imagesSource } from '../../../image/recipe.ts';
-import { globMatches } from '../../../tree/tags/glob.ts';
-
-/** The table's entry for a file that Debian does not have. */
-const notPackaged = '-';
-
-/** Debian 13 has split firmware-misc-nonfree. */
-const olderSuites = ['bullseye', 'bookworm'];
-
-/** Returns undefined for a file that images/initramfs/firmware-packages does not list. */
-export function debianPackageOf(file: string, suite: string): string | undefined {
-  const rows = readFileSync(join(imagesSource, 'initramfs/firmware-packages'), 'utf8')
-    .split('\n')
-    .filter((line) => /^[^#]/.test(line))
-    .map((line) => line.split(' '));
-  const [, current, older = current] = rows.find(([pattern = '']) => globMatches(pattern, file)) ?? [];
-  return olderSuites.includes(suite) ? older : current;
-}
 
 /** Says how to get `file` into an image. */
 export function firmwareHint(
