@@ -35,6 +35,7 @@ const networkKeys = [
   'name_servers.*',
   'lease_time',
   'dhcp',
+  'check_mac',
   ...unknownKeys,
 ];
 

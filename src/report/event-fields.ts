@@ -28,6 +28,7 @@ export const bootEventFields: ReadonlyMap<string, readonly string[]> = new Map([
   ['loader.not-started', ['reason']],
   ['initramfs.whole', ['reason']],
   ['node.stage', ['stage', 'detail']],
+  ['node.address-taken', ['address', 'mac']],
   ['node.readdressed', ['from', 'to']],
   ['node.not-readdressed', ['address', 'reason']],
 ]);

@@ -43,6 +43,9 @@ const beforeFirmwareFile = /\b(firmware( load for| file| patch)?|firmware: faile
 /** The value after such a label is removed, whatever its form. */
 const secretValue = /\b((?:pass(?:word|wd)?|secret|token|pin|serial ?(?:number)?|uuid)=|serial ?(?:number)?: *)\S+/gi;
 
+/** An error in farm.yaml quotes the wrong value, which may be a password that is a number or a plain word. */
+const refusedValue = /(: expected .*?, not ).*/;
+
 /** The user and password in front of a host, with or without a scheme. */
 const credentials = /(?<=:\/\/)\S*@|(?<![^\s=])[^\s/=:]+:[^\s/]+@/g;
 
@@ -80,6 +83,7 @@ export class TextFilter {
   text(text: string): string {
     const words = printable(text.slice(0, maxTextLength).replace(/\s+/g, ' '))
       .replaceAll(`${this.directory}/`, 'FARM/')
+      .replace(refusedValue, `$1${removed}`)
       .replace(credentials, '')
       .replace(secretValue, `$1${removed}`)
       .trim()

@@ -42,6 +42,7 @@ describe('free text', () => {
     ['/home/teacher/lab/farm.yaml:3:1: error', 'FARM/farm.yaml:3:1: error'],
     ['https://root:disk@10.0.0.1/boot?key=1', 'https://10.0.0.1/boot'],
     ['net:https://root:disk@10.0.0.1/boot root:disk@10.0.0.1', 'net:https://10.0.0.1/boot 10.0.0.1'],
+    ['password: expected text, not 12345', 'password: expected text, not ***'],
     ['password=1234 SerialNumber: 12345 wifipin=1234', 'password=***: ***'],
     ['2014-03-09 123456789 $6$abc$def', '***'],
     ['failed: home-olga.mount, systemd-networkd.service', 'failed: ***, systemd-networkd.service'],
