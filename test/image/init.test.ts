@@ -129,7 +129,7 @@ function boot(machine: Machine) {
   }
   const here = (name: string): string =>
     readFileSync(join(imagesSource, 'initramfs', name), 'utf8').replace(
-      /(?<![\w.*}-])\/(?!dev\/null)(?=(proc|sys|dev|run|newroot|etc)\b)/g,
+      /(?<![\w.*}-])\/(?!dev\/null)(?=(proc|sys|dev|run|newroot|etc|lib\/firmware)\b)/g,
       `${top}/`,
     );
   writeFileSync(join(top, 'udhcpc.script'), here('udhcpc.script'));
@@ -238,6 +238,19 @@ describe.skipIf(busybox === undefined)('a node', () => {
 
   test('creates the device nodes that autoload modules', () => {
     expect(boot({ ...root, deviceNodes }).nodes).toBe('-m 0600 /dev/autofs c 10 235\n-m 0666 /dev/net/tun c 10 200\n');
+  });
+
+  test('leaves the added firmware of its loaded drivers where the kernel finds it', () => {
+    const setting = 'sys/module/firmware_class/parameters/path';
+    const more = {
+      'etc/farm/added-firmware': 'bnx2 bnx2/a.fw\ne100 e100/b.bin\n',
+      'lib/firmware/bnx2/a.fw': '',
+      'lib/firmware/e100/b.bin': '',
+      'sys/module/bnx2/refcnt': '0\n',
+      [setting]: '\n',
+    };
+    boot({ ...root, more });
+    expect(readdirSync(readFileSync(join(top, setting), 'utf8'), { recursive: true })).toEqual(['bnx2', 'bnx2/a.fw']);
   });
 
   test('loads the driver of a device that has its alias only in uevent', () => {
