@@ -1,6 +1,7 @@
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import type { Ipv4 } from '../base/addresses.ts';
 import { readInput } from '../base/files/read-input.ts';
+import { isLoaderFile } from '../boot/loader-choice.ts';
 import { type MenuTemplate, type MenuTemplates, menuTemplateNames, renderMenu } from '../boot/menus.ts';
 import { nbiCommandLine, nbiCommandLineOffset } from '../boot/nbi.ts';
 import { type BootAction, type BootPlan, imagePath, kernelCommandLine, startsKernel } from '../boot/plan.ts';
@@ -48,6 +49,11 @@ const imageFile =
   /^images\/([a-z0-9][a-z0-9._-]*\/[0-9a-f]{12})\/((?:kernel|initramfs|(?:root\.squashfs|boot\.pack)(?:\.pieces)?)(?:\.sig)?|initramfs\.common|initramfs-[\w-]*|kernel\.nbi|loaders\/[\w.-]+)$/;
 /** Matches the bare file names that loaders use to request additional files. */
 const bareLoader = /^(?:[\w-]+\.(?:kpxe|pxe|efi|0|c32|nbi)|memtest)$/i;
+
+/** True for the path of a loader. Loaders are the same for all nodes of an image, and anybody may fetch them. */
+export function isLoaderPath(path: string): boolean {
+  return isLoaderFile(basename(path));
+}
 
 /** True for the path of a menu or a loader, whether or not there is one for the client. */
 export function isMenuOrLoader(path: string): boolean {

@@ -21,7 +21,7 @@ import { readTreeRequest, treeRequestPath } from '../farm/roots/end-conflicts.ts
 import { wipePath } from '../farm/roots/private-directories.ts';
 import type { Page } from '../page/page-parts.ts';
 import type { DeliverBootFile } from './boot-delivery.ts';
-import { isMenuOrLoader } from './boot-files.ts';
+import { isLoaderPath, isMenuOrLoader } from './boot-files.ts';
 import { ctlPath, onCtl } from './ctl.ts';
 import type { FeatureService, NodeCall } from './feature-server.ts';
 import { type NodeCallParts, nodeCallAt, peersPath } from './node-calls.ts';
@@ -153,7 +153,7 @@ export function farmRoutes(parts: RouteParts): FarmRoutes {
     if (client === undefined) return withFeatures(request);
     if (page.has(path)) return page.answer(request);
     // Agents report often, and name their node themselves.
-    if (path !== reportPath && !(await parts.admits(client))) {
+    if (path !== reportPath && !isLoaderPath(path) && !(await parts.admits(client))) {
       noteStray(path, client);
       return { kind: 'error', status: 409, message: `${client} is the address of a node that has another MAC address` };
     }

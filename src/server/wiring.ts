@@ -11,7 +11,7 @@ import type { DhcpExchange } from '../protocols/dhcp/exchange.ts';
 import { pacer } from '../protocols/tftp/pacer.ts';
 import { BootEventRecorder } from '../report/boot-events.ts';
 import { createBootDelivery, type DeliverBootFile, trackDhcpReplies } from './boot-delivery.ts';
-import { bootFiles } from './boot-files.ts';
+import { bootFiles, isLoaderPath } from './boot-files.ts';
 import { ConflictWatch } from './conflict-watch.ts';
 import type { FeatureServer, FeatureService, Guard, ServerContext } from './feature-server.ts';
 import { HomeWatch } from './home-watch.ts';
@@ -106,6 +106,7 @@ export class Wiring {
     const deliver: DeliverBootFile = async (path, client) => {
       const address = await follower.bootAddress(client);
       if (address !== undefined) return deliverByAddress(path, address);
+      if (isLoaderPath(path)) return deliverByAddress(path, client);
       bootTracker.evidence.strayRequest(client, { isServed: false });
       return undefined;
     };

@@ -357,7 +357,7 @@ describe.skipIf(lacking !== undefined)(`DHCP in farm serve${lacking === undefine
     expect(server.lines.filter(({ event }) => event === 'image.missing')).toHaveLength(1);
   });
 
-  it('names a loader that loads itself, and a PC with an unknown address, without serving DHCP', async () => {
+  it('names a loader that loads itself, and a PC that is no node, without serving DHCP', async () => {
     const directory = newFarm(['dhcp: off'], `nodes:\n  n1: { id: 1, mac: "${macs.a}", ip: 10.11.0.150 }`);
     const loaders = join(directory, 'images', 'debian-13', '0123456789ab', 'loaders');
     mkdirSync(loaders, { recursive: true });
@@ -375,6 +375,10 @@ describe.skipIf(lacking !== undefined)(`DHCP in farm serve${lacking === undefine
       const status = farm(directory, 'status');
       expect(status).toMatch(/^n1: the PC loads undionly.kpxe again and again/);
       expect(status).toContain(`farm add-node ${macs.b} --ip 10.11.0.151\n`);
+      await server.edit((text) => text.replace('ip: 10.11.0.150', 'ip: 10.11.0.151'));
+      expect(inside('b', 'curl', '-s', 'tftp://10.11.0.1/undionly.kpxe')).toBe('a loader');
+      expect(inside('b', 'curl', '-s', 'http://10.11.0.1/autoexec.ipxe')).not.toContain('#!ipxe');
+      await server.heard('boot.stuck', { node: 'n1', cause: 'address-taken' });
     } finally {
       for (const space of [spaces.a, spaces.b]) {
         ip('-n', space, 'addr', 'flush', 'dev', 'eth0');

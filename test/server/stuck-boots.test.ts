@@ -255,6 +255,18 @@ it('a boot file that farm does not have is named, as plain text', async () => {
   expect(problemOf('n1')?.reason).toMatch(/^[ -~]{1,60}"ltsp\/\?\[2Jpxe[ -~]{1,150}$/);
 });
 
+it("an unknown MAC address that is refused with a node's address is named, and can be given to the node", async () => {
+  const { bootTracker, fetch, causes, typeCommand } = serve('off');
+  arp.set(n1.address, dock);
+  for (let boot = 0; boot < 4; boot++) {
+    await fetch(n1.address, 'undionly.kpxe');
+    bootTracker.evidence.strayRequest(n1.address, { isServed: false });
+  }
+  expect(causes()).toEqual(['address-taken']);
+  await typeCommand();
+  expect(causes()).toEqual([]);
+});
+
 describe('an address that farm.yaml does not have', () => {
   it("does not put one PC's downloads on the node whose address it has got", () => {
     const { bootTracker, status } = serve('proxy');

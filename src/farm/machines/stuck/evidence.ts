@@ -58,7 +58,8 @@ export class BootEvidence {
   /** Records the end of a download. */
   download(client: Ipv4, path: string, outcome: DownloadOutcome): void {
     const file = posix.basename(path).toLowerCase();
-    const node = outcome === 'missing' || isLoaderFile(file) ? this.nodeAt(client) : undefined;
+    if (outcome !== 'missing' && !isLoaderFile(file)) return;
+    const node = this.nodeAt(client);
     if (node === undefined || this.options.isRunning(node)) return;
     if (outcome === 'missing')
       this.stuck.noteStep(node, { kind: 'missing', file: printable(path).slice(0, maxFileNameLength) });
@@ -97,7 +98,9 @@ export class BootEvidence {
   private noteUnknown(network: Network, address: Ipv4, mac: Mac | undefined): void {
     if (network.dhcp === 'full') return;
     if (mac !== undefined) this.options.noteUnknown(mac, address);
-    if (!this.options.live.published.byAddress.has(address)) this.stuck.noteUnknownClient(address, mac);
+    const owner = this.options.live.published.byAddress.get(address);
+    if (owner === undefined) this.stuck.noteUnknownClient(address, mac);
+    else if (mac !== undefined && !this.options.isRunning(owner)) this.stuck.noteAddressUser(owner, mac);
   }
 
   /** Returns what is known of a client; undefined if it is the server itself, or outside the farm's networks. */
@@ -109,13 +112,12 @@ export class BootEvidence {
     return mac === undefined ? undefined : { network, mac, node: this.nodeOf(mac) };
   }
 
-  /** Where another server gives the addresses, a node's `ip` may have passed to another machine. */
+  /** Where another server gives the addresses, a node's `ip` may have passed to another node. */
   private nodeAt(client: Ipv4): Node | undefined {
     const { byAddress, networkOf } = this.options.live.published;
     const owner = byAddress.get(client);
     const sender = networkOf(client)?.dhcp === 'full' ? undefined : this.senderOf(client);
-    if (sender?.mac === undefined) return owner;
-    return sender.node ?? (owner?.mac === undefined ? owner : undefined);
+    return sender?.node ?? owner;
   }
 
   /** A node without `mac` is known by the NIC with which its ROM has asked. */

@@ -140,6 +140,21 @@ export function foreignAddress(node: Node, { address, mac, server }: ForeignAddr
   };
 }
 
+export function addressTaken(node: Node, stranger: Mac): Problem {
+  return {
+    cause: 'address-taken',
+    reason: `a PC with the unknown MAC address ${stranger} boots with the node's address, ${node.address}`,
+    hint:
+      `If that is another PC, reserve ${node.address} for ${node.mac ?? node.name} on the DHCP server. ` +
+      `If it is ${node.name} with a dock or another NIC, run: ${setMacs(node, [...macsOf(node), stranger])}`,
+  };
+}
+
+/** The quotes keep a shell from taking the brackets for a pattern. */
+function setMacs({ name }: Node, macs: readonly Mac[]): string {
+  return `farm node set ${name} 'mac=[${macs.join(',')}]'`;
+}
+
 /** A node that has loaded its kernel, with the MAC address of its firmware. */
 export interface WaitingNode {
   readonly node: Node;
@@ -151,11 +166,10 @@ const dockMacs =
 
 export function secondMac({ node, mac }: WaitingNode, second: Mac): Problem {
   const known = node.mac === undefined && mac !== undefined ? [mac] : macsOf(node);
-  const command = `farm node set ${node.name} 'mac=[${[...known, second].join(',')}]'`;
   return {
     cause: 'second-mac',
     reason: `the PC has loaded its kernel, and Linux now asks with the unknown MAC address ${second}`,
-    hint: `${dockMacs}. To give the node both, run: ${command}`,
+    hint: `${dockMacs}. To give the node both, run: ${setMacs(node, [...known, second])}`,
   };
 }
 

@@ -10,7 +10,15 @@ import type { SeenMachine } from '../observed.ts';
 import { refusedLoaderOf } from '../refused-loaders.ts';
 import type { FarmStatus } from '../status.ts';
 import { type Problem, unknownClientCheck } from '../status-response.ts';
-import { foreignAddress, loaderLoop, overdue, secondMac, unknownClient, unmatchedMacs } from './problems.ts';
+import {
+  addressTaken,
+  foreignAddress,
+  loaderLoop,
+  overdue,
+  secondMac,
+  unknownClient,
+  unmatchedMacs,
+} from './problems.ts';
 import { RecentEntries, type SecondMac, type UnknownClient } from './strays.ts';
 import { type ForeignAddress, follow, isOverdue, loopingLoader, type Step, type Trail } from './trail.ts';
 
@@ -71,6 +79,12 @@ export class StuckBoots {
     const server = foreign.server ?? (before?.address === foreign.address ? before.server : undefined);
     this.unknownClients.delete(foreign.address);
     this.store(node, { since: now, lastSeen: now, foreign: { ...foreign, server } });
+  }
+
+  /** Records that a machine with an unknown MAC address tries to boot with a node's IP address. */
+  noteAddressUser(node: Node, stranger: Mac): void {
+    const now = this.options.clock.now();
+    this.store(node, { since: now, lastSeen: now, stranger });
   }
 
   /** Records that a node's initramfs asks for an address, so that its kernel has found the node's NIC. */
@@ -136,7 +150,7 @@ export class StuckBoots {
 
   private store(node: Node, trail: Trail): void {
     this.trails.set(node.name, trail);
-    if (trail.foreign !== undefined || trail.step?.kind === 'loaded') this.logProblem(node, []);
+    if (trail.step === undefined || trail.step.kind === 'loaded') this.logProblem(node, []);
     this.timer ??= setTimeout(() => this.check(), checkIntervalMs).unref();
   }
 
@@ -164,10 +178,11 @@ export class StuckBoots {
   /** Tries the causes in the order of their certainty. */
   private problemOf(node: Node, seconds: readonly SecondMac[]): Problem | undefined {
     const { live, machineOf, clock } = this.options;
-    const { farm, byAddress } = live.published;
+    const { farm, byAddress, byMac } = live.published;
     const trail = this.trails.get(node.name);
     if (trail === undefined) return undefined;
-    const { step, foreign } = trail;
+    const { step, foreign, stranger } = trail;
+    if (stranger !== undefined && !byMac.has(stranger)) return addressTaken(node, stranger);
     if (foreign !== undefined && foreign.address !== node.address)
       return foreignAddress(node, foreign, byAddress.get(foreign.address));
     if (step === undefined) return undefined;

@@ -35,6 +35,8 @@ export interface Trail {
   /** The last loader that was requested had been offered to a ROM, so that a repetition is a new boot. */
   readonly isFromRom?: boolean | undefined;
   readonly foreign?: ForeignAddress | undefined;
+  /** An unknown MAC address that was refused with the node's IP address. */
+  readonly stranger?: Mac | undefined;
 }
 
 /** A router may ping before it offers an address, and iPXE then waits up to 15 s for an IPv6 router. */
@@ -63,7 +65,7 @@ export function follow(before: Trail | undefined, step: Step, now: number): Trai
   const next = { ...same, step, since: now };
   if (step.kind === 'loaded')
     return { ...next, downloads: { ...downloads, [step.file]: (downloads?.[step.file] ?? 0) + 1 } };
-  if (step.kind === 'offered') return next;
+  if (step.kind === 'offered') return { ...next, stranger: undefined };
   // The other steps are requests from the node's own address.
   const isFromRom = step.kind === 'requested' ? last?.kind === 'offered' && !last.isIpxe : before.isFromRom;
   return { ...next, isFromRom, foreign: undefined };
