@@ -46,7 +46,7 @@ export const settings = defineSettings({
 function sharedNetworkNotice({ networks }: Farm): string | undefined {
   return networks.every(({ dhcp }) => dhcp === 'full')
     ? undefined
-    : "This farm is not sealed, so a machine on its network that copies a node's MAC address gets that node's files, and one that listens can read them; `sealed: true` in farm.yaml prevents both.";
+    : "This farm is not sealed, so a machine on its network that copies a node's MAC address gets that node's files and the homes, and one that listens can read them; `sealed: true` in farm.yaml keeps users' files from both.";
 }
 
 /** Refuses the settings that need checkpoints, or a key that all nodes share. */

@@ -68,7 +68,9 @@ function about(answer: DhcpExplanation, what: string): readonly string[] {
 it('says that in proxy mode a node gets a boot file but no address, lease or options', () => {
   const answer = why({ mac: mac('52:54:00:00:00:03'), firmware: 'bios' });
   expect(answer).toMatchObject({ verdict: 'node', node: 'n3', address: '10.14.0.10', options: [] });
-  expect(about(answer, 'address')).toEqual(['none from farm: the other server gives it one, which becomes nodes.n3.ip']);
+  expect(about(answer, 'address')).toEqual([
+    'none from farm: the other server gives it one, which becomes nodes.n3.ip',
+  ]);
   expect(about(answer, 'lease')).toEqual([]);
   expect(answer.boot[0]?.file).toMatch(/undionly/);
 });

@@ -33,6 +33,8 @@ const lease = {
   options: { [option.routers]: addressesValue([router]), [option.nameServers]: addressesValue([router]) },
 };
 
+const onlyRouter = { [option.routers]: addressesValue([router]) };
+
 function offersOf(answer: Router): readonly Offer[] {
   return requests.flatMap((request) => {
     const reply = answer(request);
@@ -67,9 +69,9 @@ describe('the findings', () => {
     ['dhcp: proxy', "a router names farm's own files", naming(rightFiles)],
     ['dhcp: off', "a router names farm's own files", naming(rightFiles)],
     [
-      'dhcp: off, router: 10.0.0.1, name_servers: [10.0.0.1]',
-      'a lease is bare',
-      (r) => ({ ...naming(rightFiles)(r), options: {} }),
+      'dhcp: off, name_servers: [10.0.0.1]',
+      'a lease has no name server',
+      (r) => ({ ...naming(rightFiles)(r), options: onlyRouter }),
     ],
   ])('are all ok with %s if %s', (keys, _, answer) => {
     expect(new Set(judge(keys, answer).map(({ state }) => state))).toEqual(new Set(['ok']));
@@ -87,8 +89,12 @@ describe('the findings', () => {
       () => ({ ...lease, yiaddr: ipv4('10.0.1.9') }),
       /^bad .*outside the farm's network 10\.0\.0\.0\/24/,
     ],
-    ['dhcp: proxy, router: 10.0.0.1', () => ({ ...lease, options: {} }), /^warn .*name server.* -> set `name_servers`/],
-    ['dhcp: proxy, name_servers: [10.0.0.1]', () => ({ ...lease, options: {} }), /^warn .*has a router/],
+    ['dhcp: proxy', () => ({ ...lease, options: onlyRouter }), /^warn .*name server.* -> set `name_servers`/],
+    [
+      'dhcp: proxy, router: 10.0.0.1, name_servers: [10.0.0.1]',
+      () => ({ ...lease, options: {} }),
+      /^warn .*names no router/,
+    ],
     ['dhcp: proxy', withOptions({ 66: '10.0.0.5', 67: 'wds\x1b[2J.com\0' }), /^bad .*wds\?\[2J\.com on 10\.0\.0\.5,/],
     ['dhcp: proxy', withOptions({ 60: 'PXEClient' }), /^bad .*the PXE server 10\.0\.0\.1/],
     ['dhcp: proxy', naming({ ipxe: 'http://10.0.0.5/fog.php' }), /^bad .*loads iPXE, .*fog\.php/],

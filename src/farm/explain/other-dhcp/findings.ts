@@ -180,11 +180,11 @@ function unreservedNode({ nodes, offers }: Heard): Verdict {
   };
 }
 
-function missingSettings({ name, router, nameServers }: Network, offers: readonly Offer[]): readonly Verdict[] {
+function missingSettings({ name, nameServers }: Network, offers: readonly Offer[]): readonly Verdict[] {
   const lacking = (has: (offer: Offer) => boolean): string =>
     serversOf(offers.filter(({ server }) => !offers.some((each) => each.server === server && has(each))));
   const withoutNameServer = nameServers.length === 0 ? lacking(({ hasNameServer }) => hasNameServer) : '';
-  const withoutRouter = router === undefined ? lacking(({ hasRouter }) => hasRouter) : '';
+  const withoutRouter = lacking(({ hasRouter }) => hasRouter);
   const found: Verdict[] = [];
   if (withoutNameServer !== '')
     found.push({
@@ -195,8 +195,8 @@ function missingSettings({ name, router, nameServers }: Network, offers: readonl
   if (withoutRouter !== '')
     found.push({
       state: 'warn',
-      message: `neither the lease from ${withoutRouter} nor farm.yaml has a router, so nodes reach only this network`,
-      hint: `if the network has one, set \`router\` in network ${name}`,
+      message: `the lease from ${withoutRouter} names no router, so nodes reach only this network`,
+      hint: `if the network has one, have ${withoutRouter} name it in option 3`,
     });
   return found;
 }
