@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { fetchStatus } from '../../src/cli/farm-status.ts';
 import { loadFarm } from '../../src/farm/config/config.ts';
 import { macs, type Pc, WiredRoom } from './wired-room.ts';
 
@@ -65,6 +66,14 @@ it('a boot loader and a report find the node too', async () => {
   expect(await room.sh('n2', 'curl -s tftp://10.11.0.1/ipxe.efi')).toContain('a loader');
   expect(room.logged('node.stage')).toMatchObject([{ node: 'n1' }]);
   expect(configured()).toEqual(['10.11.0.103', '10.11.0.104']);
+});
+
+it("a phone's DHCP request is not listed among the unknown machines, but a boot ROM's is", async () => {
+  const ask = (vendor: string) => room.sh('other', `busybox udhcpc -i eth0 -V ${vendor} -s /bin/true -fnq -t 1 -T 1`);
+  await ask('android-dhcp-14');
+  expect((await fetchStatus(room.directory)).unknown).toEqual([]);
+  await ask('PXEClient:Arch:00000:UNDI:002001');
+  expect((await fetchStatus(room.directory)).unknown).toHaveLength(1);
 });
 
 it('a machine that is no node changes nothing', async () => {

@@ -6,7 +6,7 @@ import type { Lab } from '../../src/lab/lab.ts';
 import { routerNamespace } from '../../src/lab/lab-files.ts';
 
 /** From the networks for documentation (RFC 5737). */
-export const internetAddress = '198.51.100.53';
+const internetAddress = '198.51.100.53';
 
 export const webSite = { name: 'www.example.test', text: 'Hello from the internet' } as const;
 

@@ -173,6 +173,9 @@ export class BootTracker {
     if (host?.name === undefined) {
       // A node's OS is requesting an address on a secondary NIC.
       if (this.live.published.byMac.get(mac)?.otherMacs !== undefined) return { boots: false };
+      // Phones and printers on somebody else's network would crowd out the machines that try to boot.
+      const isBystander = exchange.reason === 'proxy' && client.loader === 'none' && !isInitramfs(client);
+      if (isBystander && !isFromMedium && !this.live.published.byMac.has(mac)) return { boots: false };
       if (event === 'dhcp.ignore' || host !== undefined) this.note(mac, 'seen', host?.address, detail);
       return { boots: false };
     }

@@ -8,7 +8,7 @@ import type { DhcpExchange } from '../../../src/protocols/dhcp/answer.ts';
 import type { BootFile, DhcpCallbacks, Leases } from '../../../src/protocols/dhcp/callbacks.ts';
 import { type DhcpPacket, decodePacket, encodePacket } from '../../../src/protocols/dhcp/packet.ts';
 import { type DhcpServerOptions, type DhcpService, startDhcpServer } from '../../../src/protocols/dhcp/server.ts';
-import { farmOf, message, node, noLeases, request } from './packets.ts';
+import { farmOf, kernelFile, message, node, noLeases, pxeRom, request } from './packets.ts';
 
 const address = ipv4('127.0.0.7');
 const host = { ...node, address, subnet: { address, prefix: 8 } };
@@ -96,6 +96,18 @@ test("a renewal is acknowledged to the client's address", async () => {
   ]);
   expect(exchanges).toHaveLength(1);
   expect(Object.fromEntries(service.counters())).toEqual({ received: 1, 'dhcp.ack': 1 });
+});
+
+test("as a proxy, it answers a ROM's earlier DISCOVER once, when the machine has become known", async () => {
+  const known: DhcpCallbacks = { ...farmOf(host, kernelFile).callbacks, mode: () => 'proxy' };
+  callbacks = { ...known, place: () => ({ kind: 'nobody', reason: 'unknown-machine', detail: 'it is new' }) };
+  send(encodePacket(message('discover', pxeRom, { ciaddr: address })));
+  await until(() => exchanges.length > 0);
+  service.reconsider();
+  callbacks = known;
+  service.reconsider();
+  service.reconsider();
+  expect(exchanges.map(({ event }) => event)).toEqual(['dhcp.ignore', 'dhcp.proxy-offer']);
 });
 
 test('a BOOTP request gets a reply', async () => {
