@@ -1,65 +1,26 @@
 // Types README's quick start, word for word, at the terminal of a bare Debian, until a PC in QEMU has booted from it.
 // The only addition is the kernel arguments that an emulated PC needs. The consoles' logs stay in .farm/quick-start.
-import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { stripVTControlCharacters } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { documentedCommands, isShown } from '../support/documented.ts';
-import { kernelArgs, top } from '../support/farm-under-test.ts';
-import { EmulatedPc, netbootArguments, nicArguments, until } from './failover/emulated-pc.ts';
-import { type BareServer, inNamespaces, inQemu, prompt } from './quick-start/bare-server.ts';
+import { top } from '../support/farm-under-test.ts';
+import { EmulatedPc, netbootArguments, nicArguments } from './failover/emulated-pc.ts';
+import { type BareServer, buildPackage, inNamespaces, inQemu } from './quick-start/bare-server.ts';
 import { Switches } from './quick-start/switches.ts';
+import { addKernelArgs, stepMs, type, waitForShell } from './quick-start/terminal.ts';
 
 const scratch = join(top, '.farm', 'quick-start');
 const [, firstBlock = ''] =
   /^## Quick start\n.*?\n\n((?: {4}[^\n]*\n)+)/ms.exec(readFileSync(join(top, 'README.md'), 'utf8')) ?? [];
 const quickStart = documentedCommands(firstBlock);
-/** The longest step is the image build of an emulated server. */
-const stepMs = 4 * 3_600_000;
-/** A command that prints nothing for so long is waiting for an answer. */
-const silenceMs = 900_000;
 let deb = '';
 
 beforeAll(async () => {
   const { debianPackages } = await import(join(top, 'scripts/ready.mjs'));
   debianPackages(['slirp4netns']);
-  const args = [join(top, 'scripts/package-deb.mjs'), '--with-node', '--out', scratch];
-  deb = execFileSync(process.execPath, args, { encoding: 'utf8' }).trim();
+  deb = buildPackage(scratch);
 }, 900_000);
-
-interface Typed {
-  /** The output that README shows. A question that it does not answer with `y` gets its default. */
-  readonly shown?: string | undefined;
-  /** What to do, once each, when the screen matches. */
-  readonly reactions?: ReadonlyMap<RegExp, () => void>;
-}
-
-/** Returns what the command has printed, and throws if it fails. */
-async function type(server: BareServer, command: string, { shown = '', reactions }: Typed = {}): Promise<string> {
-  const from = server.output().length;
-  const screen = () => stripVTControlCharacters(server.output().slice(from)).replaceAll('\r', '');
-  const waiting = new Map(reactions);
-  const answered = new Set<string>();
-  server.type(command);
-  let last = { length: 0, atMs: performance.now() };
-  const isDone = (): boolean => {
-    const text = screen();
-    if (text.length > last.length) last = { length: text.length, atMs: performance.now() };
-    if (performance.now() - last.atMs > silenceMs) throw new Error(`${command} is silent after:\n${text.slice(-1000)}`);
-    const [question] = /.*\[y\/n\] $/i.exec(text) ?? [];
-    if (question !== undefined && !answered.has(question)) {
-      answered.add(question);
-      server.type(shown.split('\n').includes(`${question}y`) ? 'y' : '');
-    }
-    for (const [sign, react] of waiting) if (sign.test(text) && waiting.delete(sign)) react();
-    return prompt.test(text);
-  };
-  await until(`${command} has ended`, isDone, stepMs);
-  const printed = screen().replace(/^.*\n/, '').replace(prompt, '');
-  expect(prompt.exec(screen())?.[1], `${command}\n${printed.slice(-3000)}`).toBe('0');
-  return printed;
-}
 
 const ownNode = '/usr/libexec/farm/nodejs/bin/node';
 
@@ -81,7 +42,7 @@ describe.each([
     await switches.open();
     switches.addTap('pc', 'pcs');
     server = await start({ suite, switches, directory, deb });
-    await until('root has a shell', () => prompt.test(stripVTControlCharacters(server.output())));
+    await waitForShell(server);
   }, 1_800_000);
 
   afterAll(async () => {
@@ -101,11 +62,7 @@ describe.each([
     for (const { command, output } of quickStart) {
       const printed = await type(server, command, { shown: output, reactions });
       if (output !== undefined) expect(isShown(output, printed), printed).toBe(true);
-      if (command.startsWith('farm init '))
-        await type(
-          server,
-          `sed -i 's/# kernel_args: .*/kernel_args: ${JSON.stringify(kernelArgs.split(' '))}/' /srv/farm/farm.yaml`,
-        );
+      if (command.startsWith('farm init ')) await addKernelArgs(server, '/srv/farm');
     }
     expect(await type(server, 'farm -C /srv/farm ssh n1 -- id -un')).toMatch(/\broot\n$/);
   });

@@ -20,14 +20,6 @@ afterAll(async () => {
 
 const on = (nodes: string, line: string): string => farm(room.directory, 'ssh', '--fold', nodes, '--', line).trim();
 
-it('persists the interface address for ifupdown', async () => {
-  const addresses = await room.lab.exec('sh', [
-    '-c',
-    'ifdown -a && ip -br -4 address show eth1 && ifup -a && ip -br -4 address show eth1',
-  ]);
-  expect(addresses.toString()).toMatch(/^eth1 +\w+ +10\.11\.0\.1\/24 *\n$/);
-});
-
 it('lets a pupil log in with the printed password, use the home from a job on the other PC, and change the password', async () => {
   const password = [...room.shown.matchAll(/login: +jmueller\n +password: +(\S+)/g)].at(-1)?.[1];
   const hash = loadFarm(room.directory).users.find(({ name }) => name === 'jmueller')?.password ?? 'none';

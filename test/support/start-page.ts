@@ -1,7 +1,7 @@
 // Follows docs/getting-started/classroom.md verbatim, as root on a server with two powered-off PCs. The server is a
-// lab's namespaces, with ifupdown and an unconfigured eth1. Unlike on a real server, systemctl is a stub
+// lab's namespaces, behind the lab's router. Unlike on a real server, systemctl is a stub
 // (test/machines/installs.test.ts uses the real one), farm is installed from its source, and the image is the shared test
-// image. test/long/quick-start.test.ts installs the package and builds an image.
+// image. test/long/one-nic.test.ts installs the package and builds the image.
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -9,6 +9,8 @@ import { join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 import { ipv4, mac } from '../../src/base/addresses.ts';
 import { type Lab, startLab } from '../../src/lab/lab.ts';
+import type { MachineOptions } from '../../src/lab/lab-plan.ts';
+import { planRouter } from '../../src/lab/router-plan.ts';
 import { type Documented, documentedCommands, isShown } from './documented.ts';
 import { kernelArgs, makeFarm, programsOf, sharedImages, top } from './farm-under-test.ts';
 
@@ -30,7 +32,7 @@ const stepSeconds = 600;
 const systemctl = /* sh */ `#!/bin/sh
 case $* in
   is-system-running) echo running ;;
-  'is-active --quiet networking.service' | daemon-reload | 'enable farm.service') ;;
+  daemon-reload | 'enable farm.service') ;;
   'restart farm.service')
     start=$(sed -n 's/^ExecStart=//p' /etc/systemd/system/farm.service)
     setsid sh -c "exec $start --log-format json --kernel-args '$KERNEL_ARGS'" </dev/null >/srv/serve.log 2>&1 &
@@ -43,13 +45,33 @@ esac
 const bareServer = /* sh */ `
 set -e
 mount --bind "$1" /srv
-for place in /run /etc/network /etc/systemd/system; do mount -t tmpfs -o mode=755 none $place; done
-cd /etc/network
-mkdir /run/network interfaces.d if-pre-up.d if-up.d if-down.d if-post-down.d
-echo 'source /etc/network/interfaces.d/*' >/etc/network/interfaces
-ip address flush dev eth1
-ip link set eth1 down
+for place in /run /etc/systemd/system; do mount -t tmpfs -o mode=755 none $place; done
 `;
+
+export const guide: string = join(top, 'docs/getting-started/classroom.md');
+
+/** Starts the guide's network, with its PCs switched off and no server. The router's dnsmasq gets `routerOptions`. */
+export function startGuideLab(
+  scratch: string,
+  hardware: readonly Omit<MachineOptions, 'name' | 'mac'>[],
+  routerOptions: readonly string[] = [],
+): Promise<Lab> {
+  const address = { address: ipv4('10.11.0.1'), prefix: 24 };
+  return startLab({
+    directory: join(scratch, 'lab'),
+    farmDirectory: scratch,
+    supervisor: programsOf(scratch).supervisor,
+    powerOn: false,
+    network: { interface: 'eth0', address, router: { ...planRouter(address), options: routerOptions } },
+    machines: hardware.map((each, index) => ({
+      name: `n${index + 1}`,
+      mac: mac(`52:54:00:12:34:5${6 + index}`),
+      ...each,
+    })),
+    // The guide itself starts the server.
+    serve: { command: 'sh', args: ['-c', `echo '{"event":"serve.ready"}'; exec sleep infinity`] },
+  });
+}
 
 /**
  * Follows the guide with `image` instead of `classroom`. Throws at the first command that fails or whose output
@@ -66,28 +88,15 @@ export async function followStartPage(
   for (const name of ['bin', 'srv', 'sources']) mkdirSync(join(scratch, name), { recursive: true });
   writeFileSync(join(scratch, 'bin', 'systemctl'), systemctl, { mode: 0o755 });
   execFileSync('sh', ['-c', 'git ls-files -z | xargs -0 cp --parents -t "$0"', join(scratch, 'sources')], { cwd: top });
-  const lab = await startLab({
-    ...{
-      directory: join(scratch, 'lab'),
-      farmDirectory: scratch,
-      supervisor: programsOf(scratch).supervisor,
-      powerOn: false,
-    },
-    network: { interface: 'eth1', address: { address: ipv4('10.11.0.1'), prefix: 24 } },
-    machines: pcs.map((name, index) => ({
-      name,
-      mac: mac(`52:54:00:12:34:5${6 + index}`),
-      firmware: 'bios',
-      ...hardware,
-    })),
-    // The guide itself starts the server.
-    serve: { command: 'sh', args: ['-c', `echo '{"event":"serve.ready"}'; exec sleep infinity`] },
-  });
+  const lab = await startGuideLab(
+    scratch,
+    pcs.map(() => ({ firmware: 'bios', ...hardware })),
+  );
   try {
     await lab.exec('sh', ['-c', bareServer, 'sh', join(scratch, 'srv')]);
     const reader = new Reader(lab, scratch, image, sealed);
     const directory = join(scratch, 'srv', 'room');
-    for (const step of documentedCommands(readFileSync(join(top, 'docs/getting-started/classroom.md'), 'utf8'))) {
+    for (const step of documentedCommands(readFileSync(guide, 'utf8'))) {
       await reader.follow(step);
       if (!step.command.startsWith('farm init ')) continue;
       execFileSync('cp', ['-al', join(sharedImages, image), join(directory, 'images')]);
@@ -122,7 +131,9 @@ class Reader {
     const command = written
       .replace('--image classroom', `--image ${this.image}`)
       .replace(/^apt-get install \.\/farm_.*/, 'npm install && npm install -g .');
-    const output = shown?.replace(/^Build the image classroom(.*) y$/m, `Build the image ${this.image}$1 n`);
+    const output = shown
+      ?.replace(/^Build the image classroom(.*) y$/m, `Build the image ${this.image}$1 n`)
+      .replace(/^(Seal the farm.*) y$/m, `$1 ${this.sealed ? 'y' : 'n'}`);
     const [program, ...words] = command.split(' ');
     const outside = this.cwd.replace(/^\/srv/, join(this.scratch, 'srv'));
     if (program === 'cd') this.cwd = words.join(' ');
@@ -144,9 +155,8 @@ class Reader {
     const press = (keys: string) => () => child.stdin?.write(keys);
     const switchOn = (pc: string) => () => this.lab.power(pc, 'on');
     const waiting = new Map<RegExp, () => unknown>([
-      [/^Let the PCs .*\[y\/N\]/m, press('n\r')],
+      [/^Leave the addresses .*\[y\/N\]/m, press('y\r')],
       [/^Seal the farm.*\[y\/N\]/m, press(this.sealed ? 'y\r' : 'n\r')],
-      [/^Give .*\[y\/N\]/m, press('y\r')],
       [/^Start .*\[y\/N\]/m, press('y\r')],
       [/^Install .*\[y\/N\]/m, press('n\r')],
       [/^Build .*\[y\/N\]/m, press('n\r')],

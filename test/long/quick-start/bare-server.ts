@@ -1,9 +1,10 @@
 // A Debian that has just been installed, in namespaces or in QEMU, with root's terminal. It has systemd and ifupdown,
-// an uplink on eth0, an unconfigured eth1, and neither Node.js nor package lists.
+// an uplink on eth0, and neither Node.js nor package lists. With `Switches`, it also has an unconfigured eth1.
 import { execFileSync } from 'node:child_process';
 import { appendFileSync, copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { labKernelArgs } from '../../../src/lab/lab.ts';
+import { top } from '../../support/farm-under-test.ts';
 import { debianRoot, startFreshServer } from '../../support/fresh-debian.ts';
 import { EmulatedPc, nicArguments } from '../failover/emulated-pc.ts';
 import { type Switches, uplink } from './switches.ts';
@@ -31,18 +32,27 @@ export const prompt = /\[status (\d+)\]# $/;
 const system = ['systemd-sysv', 'dbus', 'udev', 'kmod', 'ifupdown', 'iproute2', 'login', 'tzdata'];
 const withoutLists = ['--customize-hook=find "$1/var/lib/apt/lists" -type f -delete'];
 
-const files = {
+/** The static settings of eth0. */
+type Uplink = Readonly<Record<keyof typeof uplink, string>>;
+
+const filesFor = ({ address, router, nameServer }: Uplink) => ({
   'etc/network/interfaces': `source /etc/network/interfaces.d/*
 auto lo
 iface lo inet loopback
 allow-hotplug eth0
 iface eth0 inet static
-    address ${uplink.address}
-    gateway ${uplink.router}
+    address ${address}
+    gateway ${router}
 `,
-  'etc/resolv.conf': `nameserver ${uplink.nameServer}\n`,
+  'etc/resolv.conf': `nameserver ${nameServer}\n`,
   'root/.bash_profile': "cd /srv; stty rows 40 columns 200; export TERM=xterm; PS1='[status $?]# '\n",
-};
+});
+
+/** Builds the Debian package that has Node.js, and returns its path. */
+export function buildPackage(directory: string): string {
+  const args = [join(top, 'scripts/package-deb.mjs'), '--with-node', '--out', directory];
+  return execFileSync(process.execPath, args, { encoding: 'utf8' }).trim();
+}
 
 function put(root: string, texts: Readonly<Record<string, string>>): void {
   for (const [path, text] of Object.entries(texts)) {
@@ -51,15 +61,26 @@ function put(root: string, texts: Readonly<Record<string, string>>): void {
   }
 }
 
-export async function inNamespaces({ suite, switches, directory, deb }: Place): Promise<BareServer> {
+export function inNamespaces(place: Place): Promise<BareServer> {
+  return pluggedIn(place, uplink, (pid) => {
+    place.switches.addNic('eth0', 'uplink', pid);
+    place.switches.addNic('eth1', 'pcs', pid);
+  });
+}
+
+/** Starts the server in namespaces. `plugIn` gives the network namespace of that process its NICs. */
+export async function pluggedIn(
+  { suite, directory, deb }: Omit<Place, 'switches'>,
+  settings: Uplink,
+  plugIn: (pid: string) => void,
+): Promise<BareServer> {
   const root = debianRoot(`bare-${suite}`, system, withoutLists, suite);
   const { srv, pid, run, spawn, end } = await startFreshServer({ systemd: true, root });
   try {
     copyFileSync(deb, join(srv, basename(deb)));
     await run('until [ -S /run/systemd/private ]; do sleep 0.1; done; systemctl is-system-running --wait || true');
-    put(`/proc/${pid}/root`, files);
-    switches.addNic('eth0', 'uplink', pid);
-    switches.addNic('eth1', 'pcs', pid);
+    put(`/proc/${pid}/root`, filesFor(settings));
+    plugIn(pid);
     await run('ifup eth0');
   } catch (error) {
     await end();
@@ -86,7 +107,7 @@ export async function inQemu({ suite, switches, directory, deb }: Place): Promis
   const root = debianRoot(`bare-${suite}-vm`, [...system, 'linux-image-cloud-amd64'], withoutLists, suite);
   const [additions, disk] = [join(directory, 'additions'), join(directory, 'disk')];
   put(additions, {
-    ...files,
+    ...filesFor(uplink),
     'etc/hostname': 'server\n',
     'etc/hosts': '127.0.0.1 localhost server\n',
     'etc/systemd/system/serial-getty@ttyS0.service.d/test.conf':
