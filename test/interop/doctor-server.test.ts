@@ -14,9 +14,8 @@ const space = `fds${process.pid % 10_000}`;
 const inSpace = ['netns', 'exec', space];
 const sh = (script: string): void => void execFileSync('ip', [...inSpace, 'sh', '-ec', script]);
 
-/** `dhcp: off` spares the wait for other DHCP servers. */
 function configure(networks = '', rest = ''): void {
-  const main = 'main: { interface: eth1, address: 10.11.0.1/24, router: 10.11.0.254, dhcp: off }';
+  const main = 'main: { interface: eth1, address: 10.11.0.1/24, router: 10.11.0.254 }';
   writeFileSync(join(directory, 'farm.yaml'), `name: lab\nnetworks:\n  ${main}\n  ${networks}\n${rest}\n`);
 }
 
@@ -24,6 +23,7 @@ function farm(...words: readonly string[]) {
   return spawnSync('ip', [...inSpace, command, '-C', directory, ...words], { encoding: 'utf8', timeout: 30_000 });
 }
 
+/** Each run waits seconds for other DHCP servers, so the tests have several faults at once. */
 function badFindings(): readonly FindingJson[] {
   const { stdout, status } = farm('doctor', '--json');
   const bad = (JSON.parse(stdout) as readonly FindingJson[]).filter(({ state }) => state === 'bad');
@@ -47,50 +47,41 @@ afterAll(() => {
   rmSync(directory, { recursive: true });
 });
 
-it('gives the command that adds the route to a network behind a relay', () => {
-  configure('room: { via: main, address: 10.12.0.0/24, router: 10.12.0.1 }');
-  expect(badFindings()).toMatchObject([{ check: 'network room', says: 'this server has no route to 10.12.0.0/24' }]);
-  sh('ip route add default via 10.10.0.254');
-  const [finding] = badFindings();
-  expect(finding?.says).toContain('leaves by eth0');
-  sh(/ip route add [^,]+/.exec(finding?.remedy ?? '')?.[0] ?? 'false');
-  expect(badFindings()).toEqual([]);
-});
+const room = 'room: { via: main, address: 10.12.0.0/24, router: 10.12.0.1 }';
 
-it('finds a network behind a relay whose PCs get no router', () => {
-  configure('room: { via: main, address: 10.13.0.0/24 }');
-  sh('ip route add 10.13.0.0/24 via 10.11.0.254');
-  expect(badFindings()).toMatchObject([{ remedy: expect.stringContaining('set `router` of network room') }]);
-});
-
-it('names the key that leaves port 80 to a web server, as farm serve does', async ({ onTestFinished }) => {
+it('has hints for a route by the wrong NIC and a taken port 80, which work', async ({ onTestFinished }) => {
   const listening = "require('node:http').createServer().listen(80, () => console.log('listening'))";
   const web = spawn('ip', [...inSpace, process.execPath, '-e', listening]);
   onTestFinished(() => void web.kill('SIGKILL'));
   await once(web.stdout, 'data');
-  configure();
-  const remedy = badFindings()[0]?.remedy ?? 'no hint';
-  expect(farm('serve').stderr).toContain(remedy);
-  configure('', /`(http_port: \d+)`/.exec(remedy)?.[1]);
+  sh('ip route add default via 10.10.0.254');
+  onTestFinished(() => sh('ip route delete default'));
+  configure(room);
+  const [route, port] = badFindings();
+  expect(route?.says).toContain('leaves by eth0');
+  expect(farm('serve').stderr).toContain(port?.remedy);
+  sh(/ip route add [^,]+/.exec(route?.remedy ?? '')?.[0] ?? 'false');
+  configure(room, /`(http_port: \d+)`/.exec(port?.remedy ?? '')?.[1]);
   expect(badFindings()).toEqual([]);
 });
 
-it('finds a certificate that keeps farm serve from starting', () => {
-  configure('', 'tls: { certificate: cert.pem, key: key.pem }');
-  expect(badFindings()).toMatchObject([{ says: expect.stringMatching(/^farm serve cannot start: .*cert\.pem/) }]);
+it('finds a missing link, router, route, certificate and loader, before the farm has nodes', () => {
+  configure('hall: { via: main, address: 10.13.0.0/24 }', 'tls: { certificate: cert.pem, key: key.pem }');
+  sh('ip link set peer1 down');
+  rmSync(join(directory, 'images/debian-13/current/loaders/ipxe.efi'));
+  expect(badFindings().map(({ says }) => says)).toEqual([
+    expect.stringContaining('nothing is plugged into eth1'),
+    expect.stringContaining('its PCs are given no router'),
+    'this server has no route to 10.13.0.0/24',
+    expect.stringMatching(/^farm serve cannot start: .*cert\.pem/),
+    expect.stringContaining('loaders/ipxe.efi is missing'),
+  ]);
 });
 
-it('finds a missing link, but accepts a bridge without machines', () => {
+it('accepts a bridge without a link, whose virtual machines are off', () => {
   configure();
-  sh('ip link set peer1 down');
-  expect(badFindings()).toMatchObject([{ says: expect.stringContaining('nothing is plugged into eth1') }]);
   sh('ip link delete eth1; ip link add eth1 up type bridge; ip address add 10.11.0.1/24 dev eth1');
   sh('ip tuntap add tap0 mode tap; ip link set tap0 master eth1 up');
-  expect(badFindings()).toEqual([]);
-});
-
-it('finds a missing loader before the farm has nodes', () => {
-  configure();
-  rmSync(join(directory, 'images/debian-13/current/loaders/ipxe.efi'));
-  expect(badFindings()).toMatchObject([{ says: expect.stringContaining('loaders/ipxe.efi is missing') }]);
+  const findings: readonly FindingJson[] = JSON.parse(farm('doctor', '--json').stdout);
+  expect(findings.find(({ check }) => check === 'network main')?.state).toBe('warn');
 });
