@@ -65,6 +65,25 @@ it('is content with the rules of the manual, and so is a node', async () => {
   expect(await unsealedFinding()).toMatch(/^ok/);
 });
 
+it.each([
+  [
+    'nftables',
+    `nft 'table inet own { chain out { type filter hook output priority 0; policy drop; ct state established accept; }; }'`,
+  ],
+  ['iptables', 'iptables -P OUTPUT DROP; iptables -A OUTPUT -m conntrack --ctstate ESTABLISHED -j ACCEPT'],
+])('finds an output chain of %s that drops the answers, and opens it', async (_, closing) => {
+  const finding = async () => {
+    const listings = { nftables: await lab.sh('nft list ruleset'), iptables: await lab.sh('iptables-nft-save') };
+    return firewallFindings(unsealed, parseFilterTables(listings), [])[0];
+  };
+  await lab.sh(`nft flush ruleset; ${closing}`);
+  const closed = await finding();
+  expect(closed).toMatchObject({ state: 'bad', message: expect.stringContaining('answers of DHCP, TFTP to') });
+  await lab.sh(closed?.hint?.replace('run at every boot: ', '') ?? 'false');
+  expect(await finding()).toMatchObject({ state: 'ok' });
+  await lab.sh('nft flush ruleset');
+});
+
 it('finds a final reject of iptables', async () => {
   await lab.sh('iptables -A INPUT ! -i lo -m comment --comment "all -j ACCEPT others" -j REJECT');
   await lab.expectHintsToOpen("iptables' chain INPUT", (script) => lab.sh(script));

@@ -22,13 +22,15 @@ export interface Editor {
   readonly allowReplies: (nic: string) => readonly string[];
   /** Allows everything on the interfaces whose names begin with `prefix`. */
   readonly allowAll: (prefix: string) => readonly string[];
+  /** Allows all that the server sends by this NIC. */
+  readonly allowOutgoing: (nic: string) => string;
   readonly isPersistent: boolean;
 }
 
 export function editorOf({ program, name, chains }: FilterTable, chain: string): Editor {
   if (name === 'inet firewalld' || chains.has('INPUT_direct')) return firewalld;
   if (chains.has('ufw-user-input')) return ufw;
-  return program === 'nft' ? nftables(`${name} ${chain}`) : iptables(program);
+  return program === 'nft' ? nftables(`${name} ${chain}`) : iptables(program, chain);
 }
 
 /** Changes the running firewall and the saved one. A reload would drop rules that were never saved. */
@@ -53,6 +55,9 @@ const firewalld: Editor = {
   },
   allowReplies: () => [],
   allowAll: (prefix) => firewalldTrust(`${prefix}+`),
+  // Only rules that were added to firewalld filter outgoing packets, and they have no common form.
+  allowOutgoing: (nic) =>
+    `allow all that leaves by ${nic}; firewall-cmd --list-all-policies and --direct --get-all-rules show the rules`,
   isPersistent: true,
 };
 
@@ -61,6 +66,7 @@ const ufw: Editor = {
   allow: ({ nic, protocol, ports }) => [`ufw prepend allow in on ${nic} proto ${protocol} to any port ${ports.join()}`],
   allowReplies: () => [],
   allowAll: (prefix) => [`ufw prepend allow in on ${prefix}+`],
+  allowOutgoing: (nic) => `ufw prepend allow out on ${nic}`,
   isPersistent: true,
 };
 
@@ -71,17 +77,19 @@ function nftables(chain: string): Editor {
     allow: ({ nic, protocol, ports }) => insert(`iifname "${nic}" ${protocol} dport { ${ports.join()} }`),
     allowReplies: (nic) => insert(`iifname "${nic}" ct state established,related`),
     allowAll: (prefix) => insert(`iifname "${prefix}*"`),
+    allowOutgoing: (nic) => insert(`oifname "${nic}"`).join(),
     isPersistent: false,
   };
 }
 
-function iptables(program: string): Editor {
-  const insert = (match: string) => [`${program} -I INPUT ${match} -j ACCEPT`];
+function iptables(program: string, chain: string): Editor {
+  const insert = (match: string) => [`${program} -I ${chain} ${match} -j ACCEPT`];
   return {
-    name: "iptables' chain INPUT",
+    name: `iptables' chain ${chain}`,
     allow: ({ nic, protocol, ports }) => insert(`-i ${nic} -p ${protocol} -m multiport --dports ${ports.join()}`),
     allowReplies: (nic) => insert(`-i ${nic} -m conntrack --ctstate ESTABLISHED,RELATED`),
     allowAll: (prefix) => insert(`-i ${prefix}+`),
+    allowOutgoing: (nic) => insert(`-o ${nic}`).join(),
     isPersistent: false,
   };
 }

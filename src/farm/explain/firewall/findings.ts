@@ -5,6 +5,7 @@ import { trustOf } from '../../config/trust.ts';
 import type { Finding } from '../finding.ts';
 import { type Editor, editorOf } from './editors.ts';
 import { type NeededPacket, neededPackets, packetOf } from './needed-packets.ts';
+import { outgoingFindings } from './outgoing.ts';
 import type { FilterTable } from './tables.ts';
 import { type Block, findBlock } from './verdict.ts';
 
@@ -28,6 +29,7 @@ export function firewallFindings(
       return blocked.length === 0 ? [] : [findingOf(farm, editorOf(table, input.chain), blocked, uplinks)];
     }),
   );
+  findings.push(...tables.flatMap((table) => outgoingFindings(farm, table)));
   return findings.length > 0 ? findings : [{ check, state: 'ok', message: 'no rule was found that blocks the nodes' }];
 }
 

@@ -21,7 +21,7 @@ const udp = (port: number, isForBoot = false): NeededPort => ({ protocol: 'udp',
 const both = (port: number): readonly NeededPort[] => [tcp(port), udp(port)];
 
 /** One of the ports from which TFTP sends its data: the first of Linux's ip_local_port_range. */
-const transferPort = 32768;
+export const transferPort = 32768;
 
 export function neededPackets(farm: Farm, network: Network): readonly NeededPacket[] {
   const { httpPort, tls } = farm;

@@ -1,13 +1,19 @@
 // Reads this machine's IPv4 filter tables from `nft list ruleset` and iptables-save(8), as rules in the words of nft(8).
 
+/** A chain in which packets begin. */
+export interface BaseChain {
+  readonly chain: string;
+  readonly acceptsRest: boolean;
+}
+
 export interface FilterTable {
   /** The program that edits it. */
   readonly program: 'nft' | 'iptables' | 'iptables-legacy';
   /** Its family and name, such as `inet filter`. */
   readonly name: string;
   readonly chains: ReadonlyMap<string, readonly string[]>;
-  /** The chains in which incoming packets begin. */
-  readonly inputs: readonly { readonly chain: string; readonly acceptsRest: boolean }[];
+  readonly inputs: readonly BaseChain[];
+  readonly outputs: readonly BaseChain[];
 }
 
 export interface FirewallListings {
@@ -41,13 +47,16 @@ function parseNftables(listing: string): FilterTable[] {
         .map((rule) => rule.replace(/ comment ".*"$/, '').replace(/@([\w-]+)/g, (_, set) => elements(set)))
         .flatMap((rule) => expandVerdictMap(rule.replace(/\s+/g, ' ').trim()));
     const chains = blocks('chain');
+    const hooked = (hook: string): readonly BaseChain[] =>
+      chains
+        .filter(([, text]) => text.includes(`type filter hook ${hook} `))
+        .map(([chain, text]) => ({ chain, acceptsRest: !text.includes('policy drop;') }));
     return {
       program: 'nft',
       name,
       chains: new Map(chains.map(([chain, text]) => [chain, rules(text)])),
-      inputs: chains
-        .filter(([, text]) => text.includes('type filter hook input '))
-        .map(([chain, text]) => ({ chain, acceptsRest: !text.includes('policy drop;') })),
+      inputs: hooked('input'),
+      outputs: hooked('output'),
     };
   });
 }
@@ -63,13 +72,13 @@ function parseIptables(program: FilterTable['program'], listing: string): Filter
   if (body === undefined) return [];
   const chains = new Map([...body.matchAll(/^:(\S+)/gm)].map(([, name = '']): [string, string[]] => [name, []]));
   for (const [, chain = '', rule = ''] of body.matchAll(/^-A (\S+)( .*)/gm)) chains.get(chain)?.push(translate(rule));
-  return [
-    { program, name: 'ip filter', chains, inputs: [{ chain: 'INPUT', acceptsRest: !/^:INPUT DROP /m.test(body) }] },
-  ];
+  const base = (chain: string) => [{ chain, acceptsRest: !body.includes(`\n:${chain} DROP `) }];
+  return [{ program, name: 'ip filter', chains, inputs: base('INPUT'), outputs: base('OUTPUT') }];
 }
 
 const selectorsByOption = new Map([
   ['-i', 'iifname'],
+  ['-o', 'oifname'],
   ['-s', 'ip saddr'],
   ['-d', 'ip daddr'],
   ['-p', 'meta l4proto'],
@@ -91,7 +100,8 @@ function translate(rule: string): string {
     .replace(' -g ', ' goto ')
     .replace(/( !)? (-\S+) (\S+)/g, (all, not: string | undefined, option: string, value: string) => {
       const selector = selectorsByOption.get(option);
-      const values = option === '-i' ? value.replace(/\+$/, '*') : value.toLowerCase().replaceAll(':', '-');
+      const values =
+        option === '-i' || option === '-o' ? value.replace(/\+$/, '*') : value.toLowerCase().replaceAll(':', '-');
       return selector === undefined ? all : ` ${selector}${not === undefined ? '' : ' !='} ${values}`;
     })
     .trim();

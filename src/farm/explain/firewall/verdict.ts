@@ -1,6 +1,6 @@
 // Follows a packet through a filter table, as nft(8) describes it. Pure.
 import { type Ipv4, inNetwork, ipv4Number, parseCidr } from '../../../base/addresses.ts';
-import type { FilterTable } from './tables.ts';
+import type { BaseChain, FilterTable } from './tables.ts';
 
 export interface Packet {
   readonly nic: string;
@@ -9,7 +9,7 @@ export interface Packet {
   readonly protocol: 'tcp' | 'udp';
   readonly sourcePort: number;
   readonly port: number;
-  /** True if it answers a packet of the server, and false for the first of a connection. */
+  /** True if it belongs to an established connection, and false for the first of a connection. */
   readonly isReply: boolean;
 }
 
@@ -25,7 +25,7 @@ const maxDepth = 16;
 
 /** A selector that is part of a concatenation (`ip saddr . tcp dport`) is unknown. */
 const conditions =
-  /(?<!\. )\b(iifname|iif|ip [sd]addr|ip protocol|meta (?:l4|nf)proto|(?:tcp|udp|th) [sd]port|ct state|fib daddr type) (!= )?(\{[^}]*\}|[^\s.&]\S*)/g;
+  /(?<!\. )\b([io]ifname|[io]if|ip [sd]addr|ip protocol|meta (?:l4|nf)proto|(?:tcp|udp|th) [sd]port|ct state|fib daddr type) (!= )?(\{[^}]*\}|[^\s.&]\S*)/g;
 
 /** No packet for farm meets these conditions. */
 const foreignConditions = /(?<!with )\b(?:icmp(?:v6)?|igmp|ip6|sctp|dccp|esp|ah) [a-z]|\bct status dnat\b/;
@@ -36,11 +36,11 @@ const neutral =
 
 const verdicts = /(?:^| )(accept|drop|reject|return|jump|goto)(?: (\S+)|$)/;
 
-/** Returns undefined if the input chain accepts the packet. */
-export function findBlock(table: FilterTable, input: FilterTable['inputs'][number], packet: Packet): Block | undefined {
+/** Returns undefined if the chain accepts the packet. */
+export function findBlock(table: FilterTable, base: BaseChain, packet: Packet): Block | undefined {
   const path: string[] = [];
   const isAccepted = (isHopeful: boolean): boolean =>
-    accepts({ table, packet, isHopeful, path }, input.chain, 0) ?? input.acceptsRest;
+    accepts({ table, packet, isHopeful, path }, base.chain, 0) ?? base.acceptsRest;
   return isAccepted(false) ? undefined : { path: [...path], isCertain: !isAccepted(true) };
 }
 
@@ -85,6 +85,8 @@ function has(packet: Packet, selector: string, value: string): boolean {
   switch (selector) {
     case 'iif':
     case 'iifname':
+    case 'oif':
+    case 'oifname':
       return value.endsWith('*') ? packet.nic.startsWith(value.slice(0, -1)) : packet.nic === value;
     case 'ip saddr':
     case 'ip daddr':
