@@ -71,7 +71,7 @@ export const starters: Readonly<Record<'tftp' | 'http' | 'ntp' | 'ndp', Starter>
         const place = directUploadPlace(live, client);
         return place === undefined ? undefined : { ...place, name: path.slice(path.lastIndexOf('/') + 1) };
       },
-      observe: (client, name, outcome) => bootTracker.evidence.download(client, name, outcome),
+      observe: (client, name, event) => bootTracker.evidence.download(client, name, event),
       singlePort: tftp.singlePort,
       largestBlock: tftp.largestBlock,
       pacer: tftpPacer,

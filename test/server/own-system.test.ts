@@ -84,6 +84,7 @@ async function serve({ init = [], node = {}, dhcp = 'full', withoutChoice = fals
     trackDhcpReplies({ actions, bootTracker, live, clock }, boots)(exchange, bootTracker.recordDhcp(exchange).boots);
     if (exchange.file === undefined) return 'none';
     bootTracker.fetched(address, 'loader', basename(exchange.file));
+    bootTracker.evidence.download(address, exchange.file, 'done');
     return basename(exchange.file);
   }
   const order = (action: BootAction, once = true) =>

@@ -20,7 +20,7 @@ import { answerDhcp } from '../../src/protocols/dhcp/answer.ts';
 import { composeDiscover } from '../../src/protocols/dhcp/discover.ts';
 import { LeaseTable } from '../../src/protocols/dhcp/leases/lease-table.ts';
 import { addressesValue, dhcpMessageTypes, option, textValue, u8Value } from '../../src/protocols/dhcp/options.ts';
-import type { DownloadOutcome } from '../../src/protocols/tftp/request-handler.ts';
+import type { DownloadEvent } from '../../src/protocols/tftp/request-handler.ts';
 import { createBootDelivery } from '../../src/server/boot-delivery.ts';
 import { bootFiles } from '../../src/server/boot-files.ts';
 import { runCommand } from '../support/run-command.ts';
@@ -99,9 +99,14 @@ ${moreNodes}`,
     return file;
   }
 
-  async function fetch(client: Ipv4, path: string, outcome: DownloadOutcome = 'done'): Promise<void> {
+  async function fetch(
+    client: Ipv4,
+    path: string,
+    events: readonly DownloadEvent[] = ['answered', 'done'],
+  ): Promise<void> {
     const body = await deliver(path, client);
-    bootTracker.evidence.download(client, path, body === undefined ? 'missing' : outcome);
+    for (const event of body === undefined ? ['missing' as const] : events)
+      bootTracker.evidence.download(client, path, event);
   }
 
   const lease = ({ address }: typeof n1) => ({ address, from: dhcp === 'full' ? server : router });
@@ -154,13 +159,24 @@ describe.each(['full', 'proxy', 'off'] as const)('with dhcp: %s', (dhcp) => {
     expect([causes(), log.mock.calls]).toEqual([[], []]);
   });
 
-  it('a failed download is not taken for a loop or for Secure Boot', async () => {
+  it('a slow download raises nothing', async () => {
     const { fetch, causes } = serve(dhcp);
+    await fetch(n1.address, 'snponly.efi', ['answered']);
+    seconds(100);
+    expect(causes()).toEqual([]);
+  });
+
+  it.each<[string, DownloadEvent[]]>([
+    ['gets no data', []],
+    ['breaks off', ['answered', 'failed']],
+  ])('a download that %s is not taken for a loop or for Secure Boot', async (_, events) => {
+    const { fetch, causes, log } = serve(dhcp);
     for (let attempt = 0; attempt < 6; attempt++) {
-      await fetch(n1.address, 'snponly.efi', 'failed');
+      await fetch(n1.address, 'snponly.efi', events);
       seconds(10);
     }
     expect(causes()).toEqual(['download-failed']);
+    expect(log).toHaveBeenCalledOnce();
   });
 
   it("a dock's second MAC address goes to its node, by the command that status prints", async () => {

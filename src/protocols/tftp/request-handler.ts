@@ -14,13 +14,14 @@ import { Sender } from './sender.ts';
 import type { TftpFile } from './tftp-files.ts';
 import type { TftpClient, TransferSocket } from './transfer-socket.ts';
 
-export type DownloadOutcome = 'done' | 'failed' | 'missing';
+/** `answered`: the client has replied for the first time. The others end a download. */
+export type DownloadEvent = 'answered' | 'done' | 'failed' | 'missing';
 
 /** Server state shared by its transfers. */
 export interface TftpContext {
   readonly source: (path: string, client: Ipv4) => Promise<TftpFile | undefined>;
   readonly upload: ((path: string, client: Ipv4) => Promise<UploadTarget | undefined>) | undefined;
-  readonly observe: ((client: Ipv4, name: string, outcome: DownloadOutcome) => void) | undefined;
+  readonly observe: ((client: Ipv4, name: string, event: DownloadEvent) => void) | undefined;
   readonly log: Log;
   /** For events that any host can trigger with one datagram. */
   readonly logRateLimited: (level: Level, event: string, fields: Fields) => void;
@@ -98,7 +99,8 @@ async function read(
   const settings = negotiateDownload(request.options, content.size, context.optionLimits());
   const file = await content.open();
   const endpoint = await openEndpoint(context, peer, () => file.close());
-  const sender = new Sender({ settings, file, endpoint, pacer, clock });
+  const onFirstReply = () => context.observe?.(client, name, 'answered');
+  const sender = new Sender({ settings, file, endpoint, pacer, clock, onFirstReply });
   onStart(sender);
   const { outcome, transfer } = await sender.ended;
   if (outcome.kind !== 'probe') context.observe?.(client, name, outcome.kind);

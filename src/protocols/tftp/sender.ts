@@ -17,6 +17,8 @@ export interface SenderOptions {
   readonly endpoint: TransferSocket;
   readonly pacer: Pacer;
   readonly clock: Clock;
+  /** Called when the client first replies, which shows that the server's packets reach it. */
+  readonly onFirstReply?: () => void;
 }
 
 /** Lets the client drain its receive ring between bursts. */
@@ -59,6 +61,7 @@ export class Sender {
     this.transfer = newTransfer(options.settings);
     options.endpoint.listen({
       datagram: (datagram) => {
+        if (!this.hasReplied) options.onFirstReply?.();
         this.hasReplied = true;
         this.unansweredSince = undefined;
         this.isOverdue = false;

@@ -49,7 +49,7 @@ export interface TftpServerOptions {
   readonly source: (path: string, client: Ipv4) => Promise<TftpFile | undefined>;
   /** Returns the upload destination, or undefined to refuse. If absent, the server is read-only. */
   readonly upload?: (path: string, client: Ipv4) => Promise<UploadTarget | undefined>;
-  /** Called when a download ends, unless the client only wanted the file's size. */
+  /** Called as a download proceeds. One that the client ends after learning the file's size has no last event. */
   readonly observe?: TftpContext['observe'];
   /** Sends everything from the listening port, for firewalls without TFTP tracking. */
   readonly singlePort?: boolean;

@@ -24,6 +24,7 @@ let service: Service | undefined;
 let port = 0;
 const clients: Client[] = [];
 let events: { readonly event: string; readonly fields: Fields }[] = [];
+let observed: string[] = [];
 const waiting: (() => void)[] = [];
 
 afterEach(async () => {
@@ -36,10 +37,12 @@ type Source = (path: string) => Promise<TftpFile | undefined>;
 
 async function serve(source: Source, limits: Partial<TftpLimits> = {}): Promise<void> {
   events = [];
+  observed = [];
   service = await startTftpServer({
     address: ipv4('127.0.0.1'),
     port: 0,
     source,
+    observe: (_, __, event) => observed.push(event),
     clock: systemClock,
     limits: { closing: 300, ...limits },
     log: (_, event, fields = {}) => {
@@ -141,6 +144,7 @@ describe('the TFTP server', () => {
     expect((await uefi.fetch('ipxe.efi', { blksize: 1468, windowsize: 4 })).bytes.length).toBe(5000);
     await logged('tftp.done');
     expect(events.map(({ event }) => event)).toEqual(['tftp.probe', 'tftp.done']);
+    expect(observed).toEqual(['answered', 'answered', 'done']);
   });
 
   it('retransmits from the lost block', async () => {

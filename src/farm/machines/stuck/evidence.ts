@@ -5,12 +5,14 @@ import { printable } from '../../../base/printable.ts';
 import { isLoaderFile } from '../../../boot/loader-choice.ts';
 import type { DhcpExchange } from '../../../protocols/dhcp/exchange.ts';
 import { isInitramfs, startsFromMedium } from '../../../protocols/dhcp/pxe.ts';
-import type { DownloadOutcome } from '../../../protocols/tftp/request-handler.ts';
+import type { DownloadEvent } from '../../../protocols/tftp/request-handler.ts';
 import type { Network, Node } from '../../config/farm.ts';
 import type { BootStage } from '../observed.ts';
 import type { StuckBoots, StuckBootsOptions } from './stuck-boots.ts';
 
 const maxFileNameLength = 80;
+
+const downloadSteps = { answered: 'receiving', done: 'loaded', failed: 'interrupted' } as const;
 
 export interface EvidenceOptions extends Pick<StuckBootsOptions, 'live' | 'machineOf' | 'isRunning'> {
   /** False if another process serves TFTP or HTTP, so that a request may be made and not be seen here. */
@@ -55,15 +57,15 @@ export class BootEvidence {
     else if (isLoaderFile(detail)) this.stuck.noteStep(node, { kind: 'requested', file: detail });
   }
 
-  /** Records the end of a download. */
-  download(client: Ipv4, path: string, outcome: DownloadOutcome): void {
+  /** Records how a download proceeds. */
+  download(client: Ipv4, path: string, event: DownloadEvent): void {
     const file = posix.basename(path).toLowerCase();
-    if (outcome !== 'missing' && !isLoaderFile(file)) return;
+    if (event !== 'missing' && !isLoaderFile(file)) return;
     const node = this.nodeAt(client);
     if (node === undefined || this.options.isRunning(node)) return;
-    if (outcome === 'missing')
+    if (event === 'missing')
       this.stuck.noteStep(node, { kind: 'missing', file: printable(path).slice(0, maxFileNameLength) });
-    else this.stuck.noteStep(node, { kind: outcome === 'done' ? 'loaded' : 'interrupted', file });
+    else this.stuck.noteStep(node, { kind: downloadSteps[event], file });
   }
 
   /**

@@ -44,6 +44,7 @@ export function overdue(farm: Farm, node: Node, step: Step): Problem | undefined
         reason: `the PC asks for the boot file "${step.file}", which farm does not have`,
         hint: missingFileHint(node),
       };
+    case 'requested':
     case 'interrupted':
       return {
         cause: 'download-failed',

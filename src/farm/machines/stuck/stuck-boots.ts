@@ -62,7 +62,7 @@ export class StuckBoots {
 
   noteStep(node: Node, step: Step): void {
     const before = this.trails.get(node.name);
-    if (before === undefined && (step.kind === 'loaded' || step.kind === 'interrupted')) return;
+    if (before === undefined && ['receiving', 'loaded', 'interrupted'].includes(step.kind)) return;
     if (step.kind === 'menu' || step.kind === 'kernel') this.menuTimes.set(node.name, this.options.clock.now());
     this.store(node, follow(before, step, this.options.clock.now()));
   }
@@ -189,7 +189,7 @@ export class StuckBoots {
     if (step.kind === 'kernel') return this.secondMacProblem(node, seconds);
     const looping = loopingLoader(trail);
     if (looping !== undefined) return loaderLoop(farm, node, looping);
-    const mayBeRefused = step.kind === 'offered' ? !step.isIpxe : step.kind === 'requested' || step.kind === 'loaded';
+    const mayBeRefused = step.kind === 'offered' ? !step.isIpxe : step.kind === 'loaded';
     const refused = mayBeRefused ? refusedLoaderOf(farm, node, machineOf(node), clock.now()) : undefined;
     return refused ?? (isOverdue(trail, clock.now()) ? overdue(farm, node, step) : undefined);
   }

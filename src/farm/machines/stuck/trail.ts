@@ -12,8 +12,8 @@ export type Step =
   | { readonly kind: 'offered'; readonly file: string; readonly isIpxe: boolean; readonly hasAddress: boolean }
   /** The TFTP server does not have the file. */
   | { readonly kind: 'missing'; readonly file: string }
-  /** The download of a loader has begun, failed or ended. */
-  | { readonly kind: 'requested' | 'interrupted' | 'loaded'; readonly file: string }
+  /** The phases of a loader's download. It is `receiving` once the client has replied to the server's first packet. */
+  | { readonly kind: 'requested' | 'receiving' | 'interrupted' | 'loaded'; readonly file: string }
   | { readonly kind: 'autoexec' | 'menu' | 'kernel' };
 
 /** An address that a node has used instead of its own. */
@@ -72,24 +72,27 @@ export function follow(before: Trail | undefined, step: Step, now: number): Trai
 }
 
 /** Returns false if a step says less about the boot than the last one, which came `pauseMs` earlier. */
-function replaces({ kind }: Step, last: Step | undefined, pauseMs: number): boolean {
-  const isDownloading = last?.kind === 'requested' || last?.kind === 'interrupted';
-  const hasFailed = (last?.kind === 'missing' || last?.kind === 'interrupted') && pauseMs < loopPauseMs;
-  switch (kind) {
+function replaces(step: Step, last: Step | undefined, pauseMs: number): boolean {
+  const follows = (...kinds: readonly Step['kind'][]): boolean => kinds.some((kind) => kind === last?.kind);
+  const isDownloading = follows('requested', 'receiving', 'interrupted');
+  const hasFailed = follows('missing', 'requested', 'interrupted') && pauseMs < loopPauseMs;
+  switch (step.kind) {
     case 'offered':
       return !hasFailed;
     case 'missing':
       // A loader that runs probes for optional files.
-      return last?.kind === 'offered' || (pauseMs >= requestTimeoutMs && !hasFailed);
+      return follows('offered', 'requested') || (pauseMs >= requestTimeoutMs && !hasFailed);
     case 'requested':
       return !isDownloading || pauseMs >= loopPauseMs;
+    case 'receiving':
+      return follows('requested');
     case 'interrupted':
       // A transfer that the client has left for a second one may time out after the boot has gone on.
-      return last?.kind === 'requested';
+      return follows('receiving');
     case 'loaded':
       return isDownloading;
     default:
-      return kind !== last?.kind;
+      return !follows(step.kind);
   }
 }
 
