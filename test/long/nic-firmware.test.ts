@@ -69,7 +69,8 @@ function initramfsFilesOf(address: string): string[] {
 it('a card with small firmware boots at once, and its driver finds that again in the root', async () => {
   const [node] = await waitForNodes(directory, ['n1'], ({ stage }) => stage === 'up', bootSeconds);
   expect(initramfsFilesOf(node?.address ?? '')).toEqual([commonInitramfsFile]);
-  const script = 'ls /run/farm/firmware; cat /sys/module/firmware_class/parameters/path; dmesg | grep -c "e100/.*fail"';
+  const script =
+    'ls /run/farm/firmware; cat /sys/module/firmware_class/parameters/path; dmesg | grep "e100/.*fail" | wc -l';
   expect(await onConsole(lab, 'n1', script)).toBe('e100\n/run/farm/firmware\n0');
 });
 
