@@ -11,7 +11,7 @@ import type { DhcpExchange } from '../protocols/dhcp/exchange.ts';
 import { pacer } from '../protocols/tftp/pacer.ts';
 import { BootEventRecorder } from '../report/boot-events.ts';
 import { createBootDelivery, type DeliverBootFile, trackDhcpReplies } from './boot-delivery.ts';
-import { bootFiles, isLoaderPath } from './boot-files.ts';
+import { bootFiles, isLoaderPath, isMenuOrLoader } from './boot-files.ts';
 import { ConflictWatch } from './conflict-watch.ts';
 import type { FeatureServer, FeatureService, Guard, ServerContext } from './feature-server.ts';
 import { HomeWatch } from './home-watch.ts';
@@ -106,9 +106,9 @@ export class Wiring {
     const deliver: DeliverBootFile = async (path, client) => {
       const address = await follower.bootAddress(client);
       if (address !== undefined) return deliverByAddress(path, address);
-      if (isLoaderPath(path)) return deliverByAddress(path, client);
-      bootTracker.evidence.strayRequest(client, { isServed: false });
-      return undefined;
+      // The client is a stranger at a node's address, so what it fetches is no part of that node's boot.
+      if (isMenuOrLoader(path)) bootTracker.evidence.strayRequest(client, { isServed: false });
+      return isLoaderPath(path) ? files.find(path, client)?.body : undefined;
     };
     const { routes, isRoutine } = farmRoutes({
       live,

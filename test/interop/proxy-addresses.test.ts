@@ -95,3 +95,13 @@ it("a stranger that has got a node's address gets nothing of that node, by TCP o
   expect(await room.sh('n1', nullCallByUdp)).toContain('answered');
   expect(await room.nfs('n1', 'nfs-cat URL/etc/note')).toMatch(/^written by n1\n/);
 });
+
+it("what a stranger downloads at a node's address is not taken for that node's boot", async () => {
+  const n1 = async () => (await fetchStatus(room.directory)).nodes[0];
+  room.ip('n1', 'addr flush dev eth0');
+  room.ip('other', 'addr add 10.11.0.103/24 dev eth0');
+  await room.sh('other', 'curl -s tftp://10.11.0.1/phone.cfg');
+  expect((await n1())?.problem).toBeUndefined();
+  expect(await room.sh('other', 'for _ in 1 2 3; do curl -s tftp://10.11.0.1/ipxe.efi; done')).toContain('a loader');
+  expect(await n1()).toMatchObject({ stage: 'root', problem: { cause: 'address-taken' } });
+});

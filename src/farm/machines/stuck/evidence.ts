@@ -114,12 +114,13 @@ export class BootEvidence {
     return mac === undefined ? undefined : { network, mac, node: this.nodeOf(mac) };
   }
 
-  /** Where another server gives the addresses, a node's `ip` may have passed to another node. */
+  /** Where another server gives the addresses, a node's `ip` may have passed to another machine. */
   private nodeAt(client: Ipv4): Node | undefined {
     const { byAddress, networkOf } = this.options.live.published;
     const owner = byAddress.get(client);
     const sender = networkOf(client)?.dhcp === 'full' ? undefined : this.senderOf(client);
-    return sender?.node ?? owner;
+    const isOwnerByMac = sender?.network.checksMacs === true && owner?.mac !== undefined;
+    return sender?.node ?? (isOwnerByMac ? undefined : owner);
   }
 
   /** A node without `mac` is known by the NIC with which its ROM has asked. */
