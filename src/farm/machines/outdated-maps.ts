@@ -44,8 +44,10 @@ export class OutdatedMaps {
       const machine = node && this.machineOf(node);
       if (!hasBooted(machine) || (machine.bootedAt ?? 0) > at) this.missedAt.delete(name);
     }
-    if (this.missedAt.size === 0) return [];
-    const names = foldNames([...this.missedAt.keys()]);
+    // A silent node is probably off. It stays in the list in case it is heard again.
+    const running = this.published.farm.nodes.filter((node) => this.missedAt.has(node.name) && this.isRunning(node));
+    if (running.length === 0) return [];
+    const names = foldNames(running.map(({ name }) => name));
     return [
       {
         check: disruptionCheck,

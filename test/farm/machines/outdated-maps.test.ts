@@ -30,11 +30,16 @@ it('names the running nodes with a RAM root that have missed an address, until t
   const machines = new Map(['n1', 'n2'].map((name) => [name, bootedAt(1)]));
   const listeners: ((published: Published) => void)[] = [];
   const live = { directory: '/f', published: published('10.11.0.14'), onPublish: listeners.push.bind(listeners) };
-  const maps = new OutdatedMaps(live, ({ name }) => machines.get(name), { now: () => 2 });
+  let now = 2;
+  const maps = new OutdatedMaps(live, ({ name }) => machines.get(name), { now: () => now });
   listeners[0]?.(published('10.11.0.14'));
   expect(maps.problems()).toEqual([]);
   listeners[0]?.(published('10.11.0.140'));
   expect(maps.problems()).toMatchObject([{ reason: expect.stringMatching(/^n1: another node has got a new address/) }]);
+  now = 3_600_000;
+  expect(maps.problems(), 'a node that was switched off').toEqual([]);
+  now = 3;
+  expect(maps.problems()).toHaveLength(1);
   machines.set('n1', bootedAt(3));
   expect(maps.problems()).toEqual([]);
 });
