@@ -46,6 +46,10 @@ const secretValue = /\b((?:pass(?:word|wd)?|secret|token|pin|serial ?(?:number)?
 /** An error in farm.yaml quotes the wrong value, which may be a password that is a number or a plain word. */
 const refusedValue = /(: expected .*?, not ).*/;
 
+/** After a mistake in its punctuation, such a password is quoted as an unknown key, or as YAML's alias or anchor. */
+const refusedKey = /(farm\.yaml(?::\d+){0,2}: )(?:(?!farm\.yaml:).)*?(: there is no such key)/g;
+const yamlAlias = /(?<!\S)[*&]\S*\w\S*/g;
+
 /** The user and password in front of a host, with or without a scheme. */
 const credentials = /(?<=:\/\/)\S*@|(?<![^\s=])[^\s/=:]+:[^\s/]+@/g;
 
@@ -84,6 +88,8 @@ export class TextFilter {
     const words = printable(text.slice(0, maxTextLength).replace(/\s+/g, ' '))
       .replaceAll(`${this.directory}/`, 'FARM/')
       .replace(refusedValue, `$1${removed}`)
+      .replace(refusedKey, `$1${removed}$2`)
+      .replace(yamlAlias, removed)
       .replace(credentials, '')
       .replace(secretValue, `$1${removed}`)
       .trim()
@@ -135,10 +141,10 @@ export class TextFilter {
     return this.names.personal.has(word.toLowerCase());
   }
 
-  /** Drops the query. */
+  /** Drops the query, and the port after a name, since those two may be a user and a password. */
   private url(text: string): string {
     const [, scheme = '', host = '', path = ''] = /^([a-z]+):\/\/([^/?#]*)([^?#]*)/.exec(text) ?? [];
-    return `${this.compound(scheme)}://${this.value(host)}${this.path(path)}`;
+    return `${this.compound(scheme)}://${this.value(host.replace(/^([a-z][^:]*):.*/i, '$1'))}${this.path(path)}`;
   }
 
   /** Keeps a path up to the first unknown name, or up to a directory with homes. */

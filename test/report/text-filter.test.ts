@@ -43,6 +43,12 @@ describe('free text', () => {
     ['https://root:disk@10.0.0.1/boot?key=1', 'https://10.0.0.1/boot'],
     ['net:https://root:disk@10.0.0.1/boot root:disk@10.0.0.1', 'net:https://10.0.0.1/boot 10.0.0.1'],
     ['password: expected text, not 12345', 'password: expected text, not ***'],
+    [
+      'farm.yaml:4:7: nodes.n1.ip: no address farm.yaml:9:2: power.ipmi.password 12345: there is no such key',
+      'farm.yaml:4:7: nodes.n1.ip: no address farm.yaml:9:2: ***: there is no such key',
+    ],
+    ['*12345 is not defined: there is no &12345 before it', '*** is not defined: there is no *** before it'],
+    ['ipmi://root:12345', 'ipmi://root'],
     ['password=1234 SerialNumber: 12345 wifipin=1234', 'password=***: ***'],
     ['2014-03-09 123456789 $6$abc$def', '***'],
     ['failed: home-olga.mount, systemd-networkd.service', 'failed: ***, systemd-networkd.service'],
