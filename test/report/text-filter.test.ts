@@ -24,6 +24,7 @@ describe('free text', () => {
     'mounted: 10.11.0.1:/debian-13/8566d9281868',
     'acpi PNP0A03:00: fail to add MMCONFIG information',
     'the boot file boot\\x64\\wdsnbp.com',
+    'reason=ACCES',
     'the network card 10ec:8127 has no driver',
     'Direct firmware load for bnx2/bnx2-mips-09-6.2.1b.fw failed with error -2',
     'WARNING: CPU: 0 PID: 1 at drivers/net/ethernet/realtek/r8169_main.c:42 rtl_open+0x1a/0x40',

@@ -13,12 +13,13 @@ export interface UserText {
 
 export const computed = '…?';
 
-export function userTexts(): readonly UserText[] {
+/** `isWanted` chooses among the files, by their paths in the repository. */
+export function userTexts(isWanted: (path: string) => boolean = () => true): readonly UserText[] {
   return ['src', 'templates', 'images']
     .flatMap((folder) =>
       readdirSync(join(top, folder), { recursive: true, encoding: 'utf8' }).map((name) => join(folder, name)),
     )
-    .filter((path) => statSync(join(top, path)).isFile() && !path.endsWith('.md'))
+    .filter((path) => statSync(join(top, path)).isFile() && !path.endsWith('.md') && isWanted(path))
     .flatMap((path) => {
       const source = readFileSync(join(top, path), 'utf8');
       return /\.tsx?$/.test(path) ? strings(path, source) : lines(path, source);
