@@ -55,6 +55,24 @@ it.concurrent('asks which of two NICs with routers leads to the PCs, and drops -
   expect(screen).not.toContain('internet: true');
 });
 
+const spare = `${quickRouter}; ${defaultRoute}; ip link add eth1 type bridge`;
+const whichNetwork = "Are the PCs in the router's network on eth0, rather than on eth1? [y/N]";
+
+it.concurrent('offers proxy DHCP on a server whose second NIC is unused', async () => {
+  const screen = await besideRouter(`${spare}; terminal farm init; cat farm.yaml`, 'y', 'y', 'n', 'n', 'n');
+  expect(screen).toContain(whichNetwork);
+  expect(screen).toMatch(/^ {4}interface: eth0\n.*^ {4}dhcp: proxy$/ms);
+});
+
+it.concurrent.each([
+  ['Enter is pressed', '', '', ['', '', '', '', '']],
+  ['it has an address', 'ip address add 10.11.0.1/24 dev eth1;', '', ['', '', '', '']],
+  ['--dhcp full is given', '', '--dhcp full', ['', '', '', '']],
+])('keeps the second NIC if %s', async (_, change, options, answers) => {
+  const screen = await besideRouter(`${spare}; ${change} terminal farm init ${options}; cat farm.yaml`, ...answers);
+  expect(screen).toContain('\n    interface: eth1\n');
+});
+
 it.concurrent.each([
   ['</dev/null', false],
   ['--yes', false],

@@ -56,13 +56,15 @@ async function init(
   });
   let screen = '';
   let typed = 0;
+  // In these tests the PCs are on a spare NIC.
+  const answersNow = () => (screen.includes("Are the PCs in the router's network") ? ['\r', ...answers] : answers);
   child.stdout.setEncoding('utf8').on('data', (text: string) => {
     screen += stripVTControlCharacters(text).replaceAll('\r', '');
     const asked = screen.match(/the PCs\? |\[y\/N\] /g)?.length ?? 0;
-    for (; typed < asked; typed++) child.stdin.write(answers[typed] ?? '\x03');
+    for (; typed < asked; typed++) child.stdin.write(answersNow()[typed] ?? '\x03');
   });
   await once(child, 'close');
-  expect(typed, screen).toBe(answers.length);
+  expect(typed, screen).toBe(answersNow().length);
   return { screen, after: /status \d+;.*/.exec(screen)?.[0] ?? screen };
 }
 

@@ -10,28 +10,27 @@ import { didYouMean } from '../../base/validation-errors.ts';
 import { shimRisk } from '../../boot/loader-choice.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { configFile, imagesDirectory, stateDirectory } from '../../farm/config/directory.ts';
-import { cidrText, type Farm } from '../../farm/config/farm.ts';
+import type { Farm } from '../../farm/config/farm.ts';
 import type { InitSwitch } from '../../farm/config/feature-settings.ts';
 import { editConfig } from '../../farm/edit/edit-config.ts';
 import {
   assertNoFarm,
-  assignedAddresses,
   defaultImage,
   type InitOptions,
   initFarm,
   initSwitches,
-  likelyInterfaces,
   switchedOn,
 } from '../../farm/edit/init-farm.ts';
 import { overlapFindings } from '../../farm/explain/doctor-overlap.ts';
 import { programFinding } from '../../farm/explain/doctor-programs.ts';
-import { describeNic, localNics } from '../../farm/host/local-nics.ts';
+import { localNics } from '../../farm/host/local-nics.ts';
 import { recipeIn } from '../../farm/images/own-recipes.ts';
 import type { Feature } from '../../feature.ts';
 import { recipeNames } from '../../image/recipe.ts';
 import { cidrArgument } from '../options.ts';
 import { printWarnings } from '../print-warnings.ts';
-import { promptLine, promptYesNo } from '../prompt.ts';
+import { promptYesNo } from '../prompt.ts';
+import { chooseInterface } from './init-interface.ts';
 import { chooseDhcp, type NetworkChoice, withModeOption } from './init-network.ts';
 import { offerImage, offerPackages, setUpServer } from './init-setup.ts';
 
@@ -156,35 +155,6 @@ async function offer({ key, question }: InitSwitch, farm: Farm): Promise<Farm> {
   if (asked.intro !== undefined) console.log(asked.intro);
   if (!(await promptYesNo(asked.text, process.stdout))) return farm;
   return (await editConfig(farm.directory, (current) => switchedOn(current, key))).farm;
-}
-
-/** Prompts if there are several candidates. Guessing is unsafe, because the server will run DHCP there. */
-async function chooseInterface(options: InitOptions, interactive: boolean): Promise<string | undefined> {
-  const local = localNics(undefined);
-  const likely = likelyInterfaces(local, options);
-  if (likely.length < 2) return undefined;
-  if (!interactive) {
-    // Without --dhcp, no server is started on an interface with a default route, so a guess does no harm.
-    if (options.dhcp === undefined && likely.every(({ hasDefaultRoute }) => hasDefaultRoute)) return undefined;
-    const names = local.flatMap((nic) => (likely.includes(nic) ? [nic.name] : []));
-    throw new FarmError(
-      'usage',
-      `farm cannot tell which interface is connected to the PCs: ${names.join(', ')}`,
-      'name one with --interface; nothing was created',
-    );
-  }
-  for (const nic of local) {
-    const facts = [describeNic(nic.name), ...assignedAddresses(nic).map(cidrText)];
-    console.log(`  ${nic.name}: ${facts.join(', ')}${nic.hasDefaultRoute ? ', leads to a router' : ''}`);
-  }
-  const names = local.map(({ name }) => name);
-  const answer = await promptLine('Which interface is connected to the PCs?', process.stdout);
-  if (names.includes(answer)) return answer;
-  throw new FarmError(
-    'usage',
-    `${JSON.stringify(answer)} is not one of the interfaces ${names.join(', ')}`,
-    'type the name of one; nothing was created',
-  );
 }
 
 /** `image` is the one that is still to be built. `remaining` lists the commands that complete the host setup. */
