@@ -82,7 +82,7 @@ async function choose(farm: Farm, network: Network, nic: LocalInterface, interac
     return { farm, wouldCompete: isForeign };
   }
   if (nic.addresses.some(({ address }) => address === offer.server)) {
-    warnOfOffers(network, probe, nic);
+    warnOfOffers(farm, network, probe, nic);
     return { farm, wouldCompete: true };
   }
   console.log(
@@ -90,7 +90,7 @@ async function choose(farm: Farm, network: Network, nic: LocalInterface, interac
   );
   if (await promptYesNo('Leave the addresses to it, and only boot the PCs (proxy DHCP)?', process.stdout)) {
     const changed = await setMode(farm, network, 'proxy');
-    warnOfOffers(changed.networks[0] ?? network, probe, nic);
+    warnOfOffers(changed, changed.networks[0] ?? network, probe, nic);
     return { farm: changed, wouldCompete: false };
   }
   console.log(`The server is not started, since it would compete with ${offer.server}.`);
@@ -108,6 +108,6 @@ async function setMode({ directory }: Farm, { name }: Network, mode: DhcpMode): 
   return farm;
 }
 
-function warnOfOffers(network: Network, probe: DhcpProbe, nic: LocalInterface): void {
-  printWarnings(dhcpFindings(network, probe, nic).filter(({ state }) => state !== 'ok'));
+function warnOfOffers({ httpPort }: Farm, network: Network, probe: DhcpProbe, nic: LocalInterface): void {
+  printWarnings(dhcpFindings({ ...network, httpPort }, probe, nic).filter(({ state }) => state !== 'ok'));
 }

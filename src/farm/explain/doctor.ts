@@ -110,7 +110,8 @@ export function diagnose(farm: Farm, facts: ServerFacts): readonly Finding[] {
 
 /** Where farm gives no addresses and has no nodes, a fault harms nobody. */
 function otherDhcp(farm: Farm, network: Network, { otherServers, nics }: ServerFacts): readonly Finding[] {
-  const findings = dhcpFindings(network, otherServers.get(network.name), nics.get(network.link.interface));
+  const served = { ...network, httpPort: farm.httpPort };
+  const findings = dhcpFindings(served, otherServers.get(network.name), nics.get(network.link.interface));
   const isUsed =
     farm.nodes.length === 0 ||
     network.unknown.kind === 'register' ||

@@ -44,9 +44,9 @@ function offersOf(answer: Router): readonly Offer[] {
   });
 }
 
-function judge(keys: string, answer: Router, hasRunningNode = false) {
+function judge(keys: string, answer: Router, hasRunningNode = false, httpPort = 80) {
   const probe = { kind: 'heard', nodes: ['n1'], offers: offersOf(answer), hasRunningNode } as const;
-  return dhcpFindings(networkWith(keys), probe, nic);
+  return dhcpFindings({ ...networkWith(keys), httpPort }, probe, nic);
 }
 
 /** A router that sends each client to its file on the farm's server. */
@@ -61,6 +61,16 @@ const withOptions = (texts: Record<number, string>, siaddr = ipv4('0.0.0.0')): R
 const onlyStranger: Router = ({ node }) => (node === undefined ? lease : undefined);
 
 describe('the findings', () => {
+  it("judge and advise the script's URL by `http_port`", () => {
+    const url = 'http://10.0.0.2:8080/autoexec.ipxe';
+    expect(judge('dhcp: off', naming(rightFiles), false, 8080).at(-1)).toMatchObject({
+      state: 'bad',
+      message: expect.stringContaining("farm's HTTP port is 8080"),
+      hint: expect.stringContaining(url),
+    });
+    expect(judge('dhcp: off', naming({ ...rightFiles, ipxe: url }), false, 8080).at(-1)?.state).toBe('ok');
+  });
+
   it.each<[string, string, Router]>([
     ['dhcp: full', 'nobody answers', () => undefined],
     ['dhcp: full', 'a router ignores the nodes', onlyStranger],

@@ -2,12 +2,16 @@
 import { posix } from 'node:path';
 import { type Ipv4, parseIpv4 } from '../../../base/addresses.ts';
 import { isLoaderFile } from '../../../boot/loader-choice.ts';
+import { httpBase } from '../../../boot/plan.ts';
 import type { Network } from '../../config/farm.ts';
 import type { Finding } from '../finding.ts';
 import { type BootFileOffer, clientNames, type Offer } from './offers.ts';
 
 /** A finding that still lacks the name of its check. */
 export type Verdict = Omit<Finding, 'check'>;
+
+/** A network, and the port of farm's HTTP server in it. */
+export type ServedNetwork = Network & { readonly httpPort: number };
 
 type Rom = 'bios' | 'uefi';
 const roms: readonly Rom[] = ['bios', 'uefi'];
@@ -22,7 +26,7 @@ interface Outcome {
 const ipxeLoader = /(\.kk?pxe|ipxe\.pxe|(snponly|ipxe)\.efi)$/;
 
 /** `offers` are those to one machine. */
-export function bootVerdicts(network: Network, offers: readonly Offer[]): readonly Verdict[] {
+export function bootVerdicts(network: ServedNetwork, offers: readonly Offer[]): readonly Verdict[] {
   const { dhcp } = network;
   // With `dhcp: full`, a server that gives addresses is a fault whatever it names.
   const relevant = offers.filter(({ address }) => dhcp !== 'full' || address === undefined);
@@ -42,10 +46,10 @@ export function bootVerdicts(network: Network, offers: readonly Offer[]): readon
   return [{ state: isBad ? 'bad' : 'warn', message, hint }];
 }
 
-function outcomeOf(rom: Rom, offers: readonly Offer[], { server, dhcp }: Network): Outcome {
+function outcomeOf(rom: Rom, offers: readonly Offer[], { server, dhcp, httpPort }: ServedNetwork): Outcome {
   const outcomes = offers
     .filter(({ client }) => client === rom)
-    .map((offer) => outcomeOfOffer(rom, offer, offers, server))
+    .map((offer) => outcomeOfOffer(rom, offer, offers, server, httpPort))
     .filter(({ leadsTo }) => leadsTo !== 'nothing');
   const outcome = outcomes.find(({ leadsTo }) => leadsTo !== 'farm') ?? outcomes[0];
   if (outcome !== undefined) return outcome;
@@ -56,7 +60,7 @@ function outcomeOf(rom: Rom, offers: readonly Offer[], { server, dhcp }: Network
   return { leadsTo: 'nothing', text: 'gets no boot file' };
 }
 
-function outcomeOfOffer(rom: Rom, offer: Offer, offers: readonly Offer[], farmServer: Ipv4): Outcome {
+function outcomeOfOffer(rom: Rom, offer: Offer, offers: readonly Offer[], farmServer: Ipv4, httpPort: number): Outcome {
   const { boot, server, isPxeServer } = offer;
   if (boot === undefined)
     return isPxeServer
@@ -69,6 +73,8 @@ function outcomeOfOffer(rom: Rom, offer: Offer, offers: readonly Offer[], farmSe
   const isIpxe = ipxeLoader.test(boot.file);
   if (boot.file.endsWith('.efi') !== (rom === 'uefi') && boot.host === farmServer)
     return { leadsTo: 'failure', text: `${sent}, which it cannot run` };
+  if (isIpxe && hasFarmScript && hasOtherPort(script.file, httpPort))
+    return { leadsTo: 'failure', text: `${sent}, and then to ${script.file}, but farm's HTTP port is ${httpPort}` };
   if (isIpxe && hasFarmScript && (boot.host !== farmServer || isOurs))
     return { leadsTo: 'farm', text: `${sent}, and then to ${script.file}` };
   if (boot.host !== farmServer) return foreignOutcome(sent, boot);
@@ -78,6 +84,11 @@ function outcomeOfOffer(rom: Rom, offer: Offer, offers: readonly Offer[], farmSe
   return script.file === boot.file
     ? { leadsTo: 'failure', text: `${sent}, which then loads itself again and again` }
     : foreignOutcome(`${sent}, and then to ${fileText(script)}`, script);
+}
+
+function hasOtherPort(file: string, httpPort: number): boolean {
+  const url = /^http:\/\/[^/:]+(?::(\d+))?/i.exec(file);
+  return url !== null && Number(url[1] ?? 80) !== httpPort;
 }
 
 function foreignOutcome(text: string, { host }: BootFileOffer): Outcome {
@@ -96,7 +107,7 @@ function fileText({ file, host, ignoredHost }: BootFileOffer): string {
 }
 
 /** Other machines may depend on the other server's boot files, so the hints change them only for the nodes. */
-function bootHint({ name, dhcp, server }: Network, offers: readonly Offer[]): string {
+function bootHint({ name, dhcp, server, httpPort }: ServedNetwork, offers: readonly Offer[]): string {
   const naming = offers.filter(({ boot, isPxeServer }) => boot !== undefined || isPxeServer);
   const servers = [...new Set(naming.map((offer) => offer.server))].join(' and ');
   if (dhcp !== 'off')
@@ -104,7 +115,7 @@ function bootHint({ name, dhcp, server }: Network, offers: readonly Offer[]): st
       `have ${servers} name no boot file for the nodes (next-server, options 60, 66 and 67); ` +
       'if you cannot change that, start the PCs from a stick: farm media usb'
     );
-  const files = `next-server ${server} with undionly.kpxe for BIOS, snponly.efi for UEFI, and http://${server}/autoexec.ipxe for the user class iPXE (if it can name only one file, pxelinux.0 boots BIOS PCs)`;
+  const files = `next-server ${server} with undionly.kpxe for BIOS, snponly.efi for UEFI, and ${httpBase({ server, httpPort })}/autoexec.ipxe for the user class iPXE (if it can name only one file, pxelinux.0 boots BIOS PCs)`;
   return naming.length === 0
     ? `write \`dhcp: proxy\` in network ${name}, so that farm names the boot files; or have the DHCP server name ${files}`
     : `have ${servers} give the nodes ${files}; or have it name no boot file for them, and write \`dhcp: proxy\` in network ${name}`;

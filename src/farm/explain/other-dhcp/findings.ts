@@ -3,14 +3,14 @@ import { inNetwork } from '../../../base/addresses.ts';
 import { cidrText, type Network } from '../../config/farm.ts';
 import { isOnForeignNetwork, type NicAddresses } from '../address-advice.ts';
 import type { Finding } from '../finding.ts';
-import { bootVerdicts, type Verdict } from './boot-findings.ts';
+import { bootVerdicts, type ServedNetwork, type Verdict } from './boot-findings.ts';
 import { clientNames, type DhcpProbe, type Offer } from './offers.ts';
 
 type Heard = Extract<DhcpProbe, { readonly kind: 'heard' }>;
 
 /** `nic` is the server's interface in the network. */
 export function dhcpFindings(
-  network: Network,
+  network: ServedNetwork,
   probe: DhcpProbe | undefined,
   nic: NicAddresses | undefined,
 ): readonly Finding[] {
@@ -21,7 +21,7 @@ export function dhcpFindings(
   return verdicts(network, probe, nic).map((verdict) => ({ check, ...verdict }));
 }
 
-function verdicts(network: Network, probe: Heard, nic: NicAddresses | undefined): readonly Verdict[] {
+function verdicts(network: ServedNetwork, probe: Heard, nic: NicAddresses | undefined): readonly Verdict[] {
   const local = probe.offers.find(({ server }) => nic?.addresses.some(({ address }) => address === server));
   if (local !== undefined && network.dhcp !== 'off') return [localServer(network, local)];
   // The first node that got an address stands for all. In a farm without nodes, the stranger does.
