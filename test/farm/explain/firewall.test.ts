@@ -31,6 +31,18 @@ it.each([
   expect(firewallFindings(farmWith(network, rest), parseFilterTables({ legacy }), [])).toMatchObject([{ state }]);
 });
 
+it.each([
+  ['tcp dport <= 4046 accept', 'ok'],
+  ['tcp dport < 2049 accept', 'bad'],
+  ['tcp dport >= 80 accept', 'ok'],
+  ['tcp dport > 80 accept', 'bad'],
+  ['ip saddr >= 10.11.0.10 accept', 'warn'],
+])('a chain that accepts UDP, and has the rule %s, is %s', (rule, state) => {
+  const rules = ['type filter hook input priority filter; policy drop;', 'meta l4proto udp accept', rule];
+  const nftables = `table inet filter {\n\tchain input {\n\t\t${rules.join('\n\t\t')}\n\t}\n}\n`;
+  expect(firewallFindings(farmWith(''), parseFilterTables({ nftables }), [])).toMatchObject([{ state }]);
+});
+
 describe('the advice for firewalld', () => {
   const chains = {
     filter_INPUT: [

@@ -45,7 +45,7 @@ function parseNftables(listing: string): FilterTable[] {
       text
         .split('\n')
         .map((rule) => rule.replace(/ comment ".*"$/, '').replace(/@([\w-]+)/g, (_, set) => elements(set)))
-        .flatMap((rule) => expandVerdictMap(rule.replace(/\s+/g, ' ').trim()));
+        .flatMap((rule) => expandVerdictMap(withPortRanges(rule.replace(/\s+/g, ' ').trim())));
     const chains = blocks('chain');
     const hooked = (hook: string): readonly BaseChain[] =>
       chains
@@ -58,6 +58,14 @@ function parseNftables(listing: string): FilterTable[] {
       inputs: hooked('input'),
       outputs: hooked('output'),
     };
+  });
+}
+
+/** Writes a comparison such as `dport < 1024` as a range. */
+function withPortRanges(rule: string): string {
+  return rule.replace(/\b([sd]port) ([<>])(=?) (\d+)/g, (_, selector, sign, equal, port) => {
+    const gap = equal === '' ? 1 : 0;
+    return `${selector} ${sign === '<' ? `0-${Number(port) - gap}` : `${Number(port) + gap}-65535`}`;
   });
 }
 

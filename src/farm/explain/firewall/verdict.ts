@@ -23,9 +23,9 @@ export interface Block {
 /** NFT_JUMP_STACK_SIZE. */
 const maxDepth = 16;
 
-/** A selector that is part of a concatenation (`ip saddr . tcp dport`) is unknown. */
+/** A selector that is part of a concatenation (`ip saddr . tcp dport`), a mask or a comparison is unknown. */
 const conditions =
-  /(?<!\. )\b([io]ifname|[io]if|ip [sd]addr|ip protocol|meta (?:l4|nf)proto|(?:tcp|udp|th) [sd]port|ct state|fib daddr type) (!= )?(\{[^}]*\}|[^\s.&]\S*)/g;
+  /(?<!\. )\b([io]ifname|[io]if|ip [sd]addr|ip protocol|meta (?:l4|nf)proto|(?:tcp|udp|th) [sd]port|ct state|fib daddr type) (!= )?(\{[^}]*\}|[^\s.&<>!]\S*)/g;
 
 /** No packet for farm meets these conditions. */
 const foreignConditions = /(?<!with )\b(?:icmp(?:v6)?|igmp|ip6|sctp|dccp|esp|ah) [a-z]|\bct status dnat\b/;
