@@ -71,3 +71,10 @@ it('the export for Kea says what its configuration needs, and only then', async 
   ]);
   await expect(lab.node('export', '--network', 'anex')).rejects.toThrow('there is no network anex');
 });
+
+it.each(['dnsmasq', 'kea'])("the export for %s warns of placeholders only in a router's network", async (format) => {
+  writeFarm('ada');
+  expect(await lab.node('export', '--format', format)).not.toContain('placeholder');
+  lab.write('farm.yaml', lab.text().replace('eth1,', 'eth1, dhcp: proxy,'));
+  expect(await lab.node('export', '--format', format)).toContain('placeholder');
+});

@@ -24,7 +24,10 @@ export function dnsmasqReservations(nodes: readonly Node[]): Reservations {
   const unknown = nodes.filter((node) => dnsmasqIdentifiers(node).length === 0);
   return {
     text: lines.join(''),
-    warnings: omissionWarnings(unknown, 'dnsmasq reserves only by MAC address or client id'),
+    warnings: [
+      ...omissionWarnings(unknown, 'dnsmasq reserves only by MAC address or client id'),
+      ...placeholderWarnings(nodes),
+    ],
   };
 }
 
@@ -38,7 +41,10 @@ export function keaReservations(nodes: readonly Node[]): Reservations {
     keaIdentifiers(node).map((identifier) => ({ ...identifier, 'ip-address': node.address, hostname: node.name })),
   );
   const unknown = nodes.filter((node) => keaIdentifiers(node).length === 0);
-  const warnings = [...omissionWarnings(unknown, 'Kea reserves only by MAC address, client id or a circuit id alone')];
+  const warnings = [
+    ...omissionWarnings(unknown, 'Kea reserves only by MAC address, client id or a circuit id alone'),
+    ...placeholderWarnings(nodes),
+  ];
   const repeated = nodes.filter((node) => keaIdentifiers(node).length > 1);
   if (repeated.length > 0)
     warnings.push({
@@ -71,6 +77,17 @@ function omissionWarnings(nodes: readonly Node[], why: string): readonly Warning
     {
       message: `${namesOf(nodes)}: not exported, because ${why}`,
       hint: `add the MAC address: farm node set ${first.name} mac=MAC`,
+    },
+  ];
+}
+
+/** Where another server gives out the addresses, farm does not know which ones are free. */
+function placeholderWarnings(nodes: readonly Node[]): readonly Warning[] {
+  if (nodes.every(({ network }) => network.dhcp === 'full')) return [];
+  return [
+    {
+      message: 'a node that has not booted yet may have a placeholder address, which another device may be using',
+      hint: 'before you reserve the addresses, boot each node once, or check that they are free',
     },
   ];
 }
