@@ -56,11 +56,11 @@ function labelsOf(machines: readonly Machine[]): string {
 
 function matchersOf(option: string, values: readonly string[], machines: readonly Machine[]): readonly Matcher[] {
   // A comma in brackets belongs to a range of names.
-  const terms = values.flatMap((value) => value.split(/,(?![^[]*\])/)).map((term) => term.trim());
+  const terms = values.flatMap((value) => value.split(/,(?![^[]*\])/)).map((term) => printable(term.trim()));
   return terms.map((term) => {
     const matches = matcherOf(term);
     if (term === '' || !machines.some(matches))
-      throw new FarmError('import.empty', `${option} "${printable(term)}" matches no machine of the list`, termsHint);
+      throw new FarmError('import.empty', `${option} "${term}" matches no machine of the list`, termsHint);
     return matches;
   });
 }

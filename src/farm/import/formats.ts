@@ -96,7 +96,8 @@ const signatures: readonly (readonly [ImportFormat, RegExp])[] = [
 export function formatOf(written: string): ImportFormat {
   const text = withPlainSpaces(written);
   if (pfsenseSignature.test(text)) return 'pfsense';
-  if (isLeaseFile(text)) return 'dnsmasq';
+  // A table's row with an id, a MAC address, an IP address, a name and a second MAC address looks like a lease.
+  if (isLeaseFile(text) && !hasHeading(text)) return 'dnsmasq';
   if (/^"?#node"?,.*\bdisable\b/m.test(text)) return 'xcat';
   const lines = text.split('\n').filter((line) => !/^\s*(?:#|\/\/|$)/.test(line));
   const bare = lines.join('\n');

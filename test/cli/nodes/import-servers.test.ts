@@ -94,6 +94,12 @@ it.each<[kind: string, list: string, nodes: readonly string[], printed: string]>
     ['ada 01 10.0.9.1'],
     'column Büro',
   ],
+  [
+    'a table whose rows look like leases',
+    'id\tmac\tip\tname\tbmc\n7\t02:00:00:00:00:01\t10.0.0.1\tada\t02:00:00:00:00:11',
+    [ada],
+    'column bmc',
+  ],
   ['a table in a code fence', `\`\`\`csv\n${sample('windows-console.csv')}\`\`\``, [ada, bob], ''],
   [
     "the DHCP part of pfSense's configuration",
@@ -129,6 +135,7 @@ it.each([
   ['config host\n\toption mac 02:00:00:00:00:01 02:00:00:00:00:02\n', 'list:2: a value with spaces needs quotes'],
   ['config host\n\toption mac 02:00:00:00:01\n', 'list:1: 02:00:00:00:01: "02:00:00:00:01" is not a MAC address'],
   ['1 02:00:00:00:00:01 10.0.0.1 ada *\n2 02:00:00:00', 'list:2: this line is not a lease'],
+  ['<staticmap><mac>&#27;[2J&#x9b;</mac></staticmap>', 'list:1: \ufffd[2J\ufffd: '],
   ['Name;ClientId\nada;5,254E+11', 'list:2: ada: 5,254E+11 is a number'],
   ['---- BEGIN config.xml ----\nQUJD\n---- END config.xml ----\n', 'list is an encrypted backup'],
 ])('%j is refused', async (list, message) => {
@@ -192,6 +199,7 @@ describe('choosing machines', () => {
 
   it.each([
     ['-x printre*', '--exclude "printre*" matches no machine of the list'],
+    ['--only \x1b[2J', /^\?\[2j: unmatched bracket/],
     ['--only ada,', '--only "" matches no machine'],
     ['--only ada -x a*', '--exclude leaves no machine'],
     ['--only ada,printer2', 'list:5: printer2: "broken" is not a MAC address'],

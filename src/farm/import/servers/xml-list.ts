@@ -1,6 +1,7 @@
 // Reads the XML of a router or a Windows server. Such a file also has passwords, so errors quote nothing of it.
 import { type Element, readXml } from '../../../base/files/xml.ts';
 import { invalid } from '../imported.ts';
+import { printable } from '../list-text.ts';
 
 /** Bounds the memory. An export of 50,000 leases has fewer tags. */
 const maxTags = 2_000_000;
@@ -25,9 +26,7 @@ export function elementsAt(parent: Element, ...path: readonly string[]): readonl
 
 /** Returns the text of the first element at a path, or undefined if it is empty or missing. */
 export function textAt(parent: Element, ...path: readonly string[]): string | undefined {
-  return (
-    elementsAt(parent, ...path)[0]
-      ?.text.trim()
-      .replace(/\s+/g, ' ') || undefined
-  );
+  const text = elementsAt(parent, ...path)[0]?.text ?? '';
+  // A character reference such as &#27; can stand for a control character.
+  return printable(text.trim().replace(/\s+/g, ' ')) || undefined;
 }
