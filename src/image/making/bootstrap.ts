@@ -127,8 +127,12 @@ export async function bootstrap<T>(
   if (result.status === 'rejected' && (result.reason instanceof FarmError || isSystemError(result.reason)))
     throw result.reason;
   if (status.value !== '0') {
-    if (isFull) throw failure(recipe, args, status.value, [...stderrLines, 'No space left on device']);
-    throw hookFailure(reportLines, recipe) ?? failure(recipe, args, status.value, stderrLines);
+    if (isFull) throw failure(args, status.value, [...stderrLines, 'No space left on device']);
+    throw (
+      hookFailure(reportLines, recipe) ??
+      aptFailure(stderrLines, recipe.suite, proxyConfig !== '') ??
+      failure(args, status.value, stderrLines)
+    );
   }
   if (result.status === 'rejected') throw result.reason;
   return result.value;
@@ -139,16 +143,12 @@ function repositoryUrls({ distribution, security, repositories }: Recipe, mirror
   return [mirror, ...fixes, ...repositories.map(({ url }) => url)];
 }
 
-function failure(recipe: Recipe, args: readonly string[], status: string, stderrLines: readonly string[]): FarmError {
-  const known = stderrLines.some(isDiskFullMessage) ? undefined : aptFailure(stderrLines, recipe.suite);
+function failure(args: readonly string[], status: string, stderrLines: readonly string[]): FarmError {
   const call = args.filter((arg) => !/^--\w+-hook=/.test(arg)).join(' ');
-  return (
-    known ??
-    new FarmError(
-      'program.failed',
-      `mmdebstrap exited with ${status}:\n  ${stderrLines.join('\n  ')}`,
-      `the call was: mmdebstrap ${withoutPasswords(call)}`,
-    )
+  return new FarmError(
+    'program.failed',
+    `mmdebstrap exited with ${status}:\n  ${stderrLines.join('\n  ')}`,
+    `the call was: mmdebstrap ${withoutPasswords(call)}`,
   );
 }
 

@@ -14,3 +14,14 @@ it.each([
     message,
   );
 });
+
+it('blames no key if a proxy refuses the mirror, and says how to reach it directly', () => {
+  const lines = [
+    'E: Failed to fetch http://mirror.lan/debian/dists/trixie/InRelease  403  Forbidden [IP: 10.0.0.9 3128]',
+    "E: The repository 'http://mirror.lan/debian trixie InRelease' is not signed.",
+  ];
+  expect(aptFailure(lines, 'trixie', true)).toMatchObject({
+    message: expect.stringMatching(/^apt cannot fetch .*403/),
+    hint: expect.stringContaining('Acquire::http::Proxy::HOST "DIRECT";'),
+  });
+});
