@@ -64,11 +64,25 @@ export class ServerState {
       servesBootFiles: only.includes('tftp') && only.includes('http'),
       hasLiveTunnel,
     });
-    this.disrupted = new DisruptedNodes(live, (node) => this.bootTracker.machineOf(node), clock, log);
+    this.disrupted = new DisruptedNodes(
+      live,
+      (node) => this.bootTracker.machineOf(node),
+      clock,
+      log,
+      (node) => this.follower.hasMoved(node),
+    );
     this.outdatedMaps = new OutdatedMaps(live, (node) => this.bootTracker.machineOf(node), clock);
     this.actions = new BootActions(live, log);
     this.registrar = new Registrar({ live, log, clock });
-    this.follower = new AddressFollower({ live, sessions: this.bootTracker.sessions, neighbourMac, log, clock });
+    this.follower = new AddressFollower({
+      live,
+      sessions: this.bootTracker.sessions,
+      machineOf: (node) => this.bootTracker.machineOf(node),
+      neighbourMac,
+      log,
+      clock,
+    });
+    live.onRead((farm) => this.follower.keepRunningAddresses(farm));
     this.leases = openLeases({
       path: join(stateDirectory(directory), leasesFile),
       log,

@@ -160,10 +160,15 @@ export class Wiring {
   }
 
   private status(): FarmStatus {
-    const { live, images, bootTracker } = this.state;
+    const { live, images, bootTracker, follower } = this.state;
     const { damaged, misplaced } = this.imageWatch.faults;
     const waiting = new Set(this.context.downloadQueues.flatMap((queue) => queue.waitingClients()));
-    const seen = withNextImages(bootTracker.status(), live.published.byName, images);
+    const tracked = withNextImages(bootTracker.status(), live.published.byName, images);
+    const nodes = tracked.nodes.map((node) => {
+      const problem = follower.problemOf(node.name);
+      return problem === undefined ? node : { ...node, problem };
+    });
+    const seen = { ...tracked, nodes };
     const problems = [
       ...this.state.disrupted.problems(),
       ...this.state.outdatedMaps.problems(),

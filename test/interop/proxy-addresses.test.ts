@@ -46,6 +46,18 @@ it('a PC with a new address gets its root and the shared paths at its first atte
   expect(readFileSync(join(room.directory, 'farm.yaml'), 'utf8')).toContain('# A farm of diskless machines.');
 });
 
+it("an editor's older copy of farm.yaml takes effect, but a running PC keeps its address", async () => {
+  const path = join(room.directory, 'farm.yaml');
+  writeFileSync(
+    path,
+    readFileSync(path, 'utf8').replace('10.11.0.101', '10.11.0.11').replace('farm.lan', 'school.test'),
+  );
+  await expect.poll(() => room.logged('node.address-kept')).toMatchObject([{ node: 'n1', written: '10.11.0.11' }]);
+  await expect.poll(() => room.nfs('n1', 'nfs-cat URL/etc/hosts')).toContain('10.11.0.101\tn1.school.test n1\n');
+  expect(room.logged('node.readdressed')).toHaveLength(1);
+  room.edit('school.test', 'farm.lan');
+});
+
 it("a PC with another's old address is still itself, and the cluster's map follows", async () => {
   await boot(['n1', 12], ['n2', 101]);
   const [one, two] = await Promise.all([
@@ -56,6 +68,7 @@ it("a PC with another's old address is still itself, and the cluster's map follo
   expect(two).toMatch(/^n2\n/);
   expect(await room.nfs('n2', 'nfs-cat URL/etc/note')).not.toContain('written by n1');
   expect(configured()).toEqual(['10.11.0.12', '10.11.0.101']);
+  expect(room.logged('node.disrupted')).toEqual([]);
   expect(await room.nfs('n2', 'nfs-cat URL/etc/hosts')).toContain('10.11.0.12\tn1.farm.lan n1\n');
   expect(await room.nfs('n2', 'nfs-cat URL/etc/openmosix.map')).toMatch(/^2\s+10\.11\.0\.101\s/m);
 });

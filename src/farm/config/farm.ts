@@ -145,6 +145,8 @@ export interface Node extends NodeIdentity {
   /** openMosix node id, 1..65535. */
   readonly id: number;
   readonly address: Ipv4;
+  /** The `ip` of farm.yaml, if no node can have it, so that `address` is a placeholder. */
+  readonly staleAddress?: Ipv4;
   readonly network: Network;
   /** The node's profile, with per-node overrides applied. */
   readonly profile: Profile;
@@ -322,4 +324,9 @@ export function reservedAddressReason(
 
 export function nfsdPaths({ nfs }: Pick<Farm, 'nfs'>): readonly string[] {
   return nfs.nfsdPaths ?? [];
+}
+
+/** Returns true if farm.yaml gives the node this address. */
+export function hasWrittenAddress(node: Node | undefined, address: Ipv4): boolean {
+  return node?.address === address && node.staleAddress === undefined;
 }

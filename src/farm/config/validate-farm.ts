@@ -4,6 +4,7 @@ import { resolve } from 'node:path';
 import { networkAddress } from '../../base/addresses.ts';
 import { describeZodIssue, toValidationIssues, type ValidationIssue } from '../../base/validation-errors.ts';
 import type { Checked } from '../../base/yaml/file.ts';
+import { placeholdersFor } from './addresses/stale-addresses.ts';
 import { shortMacWarnings } from './assumptions.ts';
 import {
   farmPolicyErrors,
@@ -204,7 +205,11 @@ function nodesOf(
   const validateNode = nodeValidator(serverName(farm));
   const varsOf = varsLayers(farm);
   const nodes: Node[] = [];
-  for (const [name, text] of [...Object.entries(farm.nodes), ...plain]) {
+  const texts = [...Object.entries(farm.nodes), ...plain];
+  const placeholders = placeholdersFor(texts, networks);
+  for (const [name, written] of texts) {
+    const placeholder = placeholders.get(name);
+    const text = placeholder === undefined ? written : { ...written, ip: placeholder };
     const network = findNetwork(text.ip);
     const profile = byName.get(text.profile);
     errors.push(...validateNode(name, text, network));
@@ -219,6 +224,7 @@ function nodesOf(
       id,
       ...identityOf(text),
       address: ip,
+      ...(placeholder !== undefined && { staleAddress: written.ip }),
       network,
       profile: profileFor(name, text, profile, farm.profiles),
       tags,

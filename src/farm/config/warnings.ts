@@ -3,6 +3,7 @@
 import { FarmError } from '../../base/errors.ts';
 import { type BootPlan, isIpxeSyntax, kernelCommandLine } from '../../boot/plan.ts';
 import { addressWarnings } from './addresses/collisions.ts';
+import { staleAddressWarnings } from './addresses/stale-addresses.ts';
 import { assumptionWarnings } from './assumptions.ts';
 import { diskNameWarnings } from './devices/disk-names.ts';
 import type { ConfigWarning, Farm, Node } from './farm.ts';
@@ -24,6 +25,7 @@ export function configWarnings(farm: Farm): readonly ConfigWarning[] {
     ...ipxeWarnings(farm),
     ...ignoredArgumentWarnings(farm),
     ...addressWarnings(farm),
+    ...staleAddressWarnings(farm),
     ...diskNameWarnings(farm),
     ...assumptionWarnings(farm),
   ];

@@ -28,7 +28,10 @@ export function leaseWarning(
 }
 
 /** The hint for a NIC that lacks the server's address. On a shared network, another machine may have it by now. */
-export function missingAddressHint({ name, link, server, subnet, dhcp }: Network, nic: NicAddresses): string {
+export function missingAddressHint(
+  { name, link, server, subnet, dhcp, checksMacs }: Network,
+  nic: NicAddresses,
+): string {
   const wanted = cidrText({ address: server, prefix: subnet.prefix });
   const add = `run ip addr add ${wanted} dev ${link.interface}, and make it persistent in the network configuration`;
   const isShared = dhcp !== 'full' || isOnForeignNetwork(nic);
@@ -39,7 +42,9 @@ export function missingAddressHint({ name, link, server, subnet, dhcp }: Network
     return isShared
       ? `check the cable and the DHCP client of ${link.interface}; only if ${server} is outside the router's pool, ${add}`
       : add;
-  const range = inNetwork(subnet, current.address) ? '' : ', move `range` and the nodes into that network';
+  const range = inNetwork(subnet, current.address)
+    ? ''
+    : `, move \`range\`${checksMacs ? '' : ' and the nodes'} into that network`;
   const follow =
     `${link.interface} has ${cidrText(current)} now: write \`address: ${cidrText(current)}\` in network ${name} ` +
     `of farm.yaml${range}, then restart the server and the nodes`;

@@ -4,27 +4,38 @@
 //
 // - A node that boots with another address has its `ip` corrected in farm.yaml.
 // - A stranger that has a node's address is not served as that node.
+// - An edit that would take its address from a running node, such as an editor's older copy, is corrected.
 //
 // Anybody can send with a node's MAC address. A trust policy that does not trust addresses therefore lets a MAC address
 // choose only public boot files, and calls `move` itself once it has admitted the machine.
 
-import type { Ipv4, Mac } from '../../base/addresses.ts';
+import { type Ipv4, inNetwork, type Mac } from '../../base/addresses.ts';
 import type { Clock } from '../../base/clock.ts';
 import { errorMessage } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
-import { macsOf, type Node } from '../config/farm.ts';
+import { printable } from '../../base/printable.ts';
+import { type Farm, hasWrittenAddress, macsOf, type Node } from '../config/farm.ts';
 import { trustOf } from '../config/trust.ts';
 import { moveAddresses } from '../edit/move-addresses.ts';
 import { CoalescingRunner } from '../published/coalescing-runner.ts';
 import type { LiveFarm } from '../published/live.ts';
 import type { BootSessions } from './boot-sessions.ts';
+import { hasBooted, type SeenMachine } from './observed.ts';
+import type { Problem } from './status-response.ts';
 
 /** After a move has failed or was refused, the node's requests cause no other attempt or log line for this long. */
 const retryDelayMs = 10_000;
 
+/** The status shows a failed move for this long. A PC that is still on tries again sooner. */
+const failureShownMs = 3_600_000;
+
+/** A node that has booted is taken to be running for this long after its last sign of life. */
+const runningMs = 300_000;
+
 export interface AddressFollowerOptions {
   readonly live: Pick<LiveFarm, 'directory' | 'published' | 'readNow'>;
   readonly sessions: Pick<BootSessions, 'hasReportedSince' | 'isRunning' | 'requiresSignature' | 'seesDhcpOf'>;
+  readonly machineOf: (node: Node) => SeenMachine | undefined;
   readonly neighbourMac: (address: Ipv4, nic: string) => Mac | undefined;
   readonly log: Log;
   readonly clock: Clock;
@@ -33,6 +44,8 @@ export interface AddressFollowerOptions {
 interface Refusal {
   readonly address: Ipv4;
   readonly reason: string;
+  /** True if the move was allowed, but farm.yaml could not be written. */
+  readonly isFailure: boolean;
   readonly at: number;
 }
 
@@ -42,6 +55,10 @@ export class AddressFollower {
   private readonly wanted = new Map<string, Ipv4>();
   private readonly writes = new CoalescingRunner(() => this.write());
   private readonly refusals = new Map<string, Refusal>();
+  /** The address that each node was last moved to, by node name. */
+  private readonly lastMoves = new Map<string, Ipv4>();
+  /** The nodes whose moves are written, and not yet published. */
+  private readonly unpublished = new Set<string>();
   /** The last unknown MAC address that was seen at each node's IP address, by node name. */
   private readonly strangers = new Map<string, { readonly mac: Mac; readonly since: number }>();
 
@@ -57,7 +74,8 @@ export class AddressFollower {
     const { live } = this.options;
     if (!trustOf(live.published.farm).trustsAddresses) return true;
     const node = this.nodeAt(client);
-    if (node !== undefined && node.address !== client && this.mayMove(node, client)) await this.move(node, client);
+    if (node !== undefined && !hasWrittenAddress(node, client) && this.mayMove(node, client))
+      await this.move(node, client);
     const owner = live.published.byAddress.get(client);
     return owner === undefined || owner.name === node?.name;
   }
@@ -91,8 +109,58 @@ export class AddressFollower {
       this.writes.schedule();
       await this.writes.done;
     }
-    if (this.options.live.published.byAddress.get(address)?.name === node.name) return undefined;
+    if (hasWrittenAddress(this.options.live.published.byName.get(node.name), address)) return undefined;
     return this.refusals.get(node.name)?.reason ?? 'the server has not loaded the changed farm.yaml';
+  }
+
+  /**
+   * Writes back the addresses that an edited farm, which is not published yet, would take from running nodes. Returns
+   * true if it has changed farm.yaml. Throws as `editConfig`, so that the edit is rejected.
+   */
+  async keepRunningAddresses({ nodes }: Pick<Farm, 'nodes'>): Promise<boolean> {
+    const { live, log } = this.options;
+    const kept = new Map<string, Ipv4>();
+    for (const edited of nodes) {
+      const node = edited.network.checksMacs ? live.published.byName.get(edited.name) : undefined;
+      if (node === undefined || node.address === edited.address || this.unpublished.has(node.name)) continue;
+      const isSameMachine = macsOf(edited).some((mac) => macsOf(node).includes(mac));
+      const { subnet, server } = edited.network;
+      const isSameNetwork = server === node.network.server && inNetwork(subnet, node.address);
+      if (isSameMachine && isSameNetwork && this.mayBeRunning(node)) kept.set(node.name, node.address);
+    }
+    if (kept.size === 0) return false;
+    for (const { node, from, to } of await moveAddresses(live.directory, kept))
+      if (kept.has(node)) log('warn', 'node.address-kept', { node, address: to, written: from });
+    return true;
+  }
+
+  private mayBeRunning(node: Node): boolean {
+    const { machineOf, clock } = this.options;
+    const machine = machineOf(node);
+    return hasBooted(machine) && clock.now() - machine.lastSeen < runningMs;
+  }
+
+  /** Returns true if the node has its address from this follower, rather than from an administrator's edit. */
+  hasMoved({ name, address }: Node): boolean {
+    return this.lastMoves.get(name) === address;
+  }
+
+  /** Returns the problem of a node that cannot boot because its new address cannot be written. */
+  problemOf(name: string): Problem | undefined {
+    const { live, clock } = this.options;
+    const node = live.published.byName.get(name);
+    const refusal = this.refusals.get(name);
+    if (node === undefined || refusal?.isFailure !== true || clock.now() - refusal.at > failureShownMs)
+      return undefined;
+    // The node has since booted, with this address or its old one.
+    if (hasWrittenAddress(node, refusal.address) || this.options.sessions.hasReportedSince(node, refusal.at))
+      return undefined;
+    const [reason = ''] = refusal.reason.split('\n');
+    return {
+      cause: 'address-not-saved',
+      reason: `the PC has got the address ${refusal.address}, which the server cannot write to farm.yaml: ${printable(reason)}`,
+      hint: 'The PC boots by itself once farm.yaml is valid and its disk can be written',
+    };
   }
 
   close(): Promise<void> {
@@ -116,6 +184,7 @@ export class AddressFollower {
   private mayMove(node: Node, address: Ipv4): boolean {
     const { live, sessions } = this.options;
     if (this.wasJustRefused(node, address)) return false;
+    if (node.address === address) return true;
     const owner = live.published.byAddress.get(address);
     // A move would cut a running node off from its root, and free its locks. A server that does not see the node's DHCP
     // requests knows only from its silence that the last boot is over.
@@ -137,13 +206,16 @@ export class AddressFollower {
     const { live } = this.options;
     const batch = new Map(this.wanted);
     this.wanted.clear();
-    const isPublished = [...batch].every(([name, address]) => live.published.byAddress.get(address)?.name === name);
+    const isPublished = [...batch].every(([name, address]) =>
+      hasWrittenAddress(live.published.byName.get(name), address),
+    );
     if (isPublished) return;
     if (!(await this.writeBatch(batch)) && batch.size > 1) {
       // Retry each node alone, so that an unusable address does not hold up the others.
       for (const entry of batch) await this.writeBatch(new Map([entry]));
     }
     await live.readNow();
+    this.unpublished.clear();
   }
 
   private async writeBatch(batch: ReadonlyMap<string, Ipv4>): Promise<boolean> {
@@ -151,17 +223,19 @@ export class AddressFollower {
     try {
       for (const { node, from, to } of await moveAddresses(live.directory, batch)) {
         this.refusals.delete(node);
+        this.lastMoves.set(node, to);
+        this.unpublished.add(node);
         log('info', 'node.readdressed', { node, from, to });
       }
       return true;
     } catch (error) {
-      if (batch.size === 1) for (const [node, address] of batch) this.refuse(node, address, errorMessage(error));
+      if (batch.size === 1) for (const [node, address] of batch) this.refuse(node, address, errorMessage(error), true);
       return false;
     }
   }
 
-  private refuse(node: string, address: Ipv4, reason: string): void {
-    this.refusals.set(node, { address, reason, at: this.options.clock.now() });
+  private refuse(node: string, address: Ipv4, reason: string, isFailure = false): void {
+    this.refusals.set(node, { address, reason, isFailure, at: this.options.clock.now() });
     this.options.log('warn', 'node.not-readdressed', { node, address, reason });
   }
 }

@@ -24,12 +24,21 @@ const hint = 'if it is still on, restart it (a frozen PC needs its reset button)
 export class DisruptedNodes {
   private readonly live: FollowedFarm;
   private readonly machineOf: (node: Node) => SeenMachine | undefined;
+  private readonly wasFollowed: (node: Node) => boolean;
   private readonly clock: Clock;
   private readonly log: Log;
   private readonly entries = new Map<string, Entry>();
   private farm: Farm;
 
-  constructor(live: FollowedFarm, machineOf: (node: Node) => SeenMachine | undefined, clock: Clock, log: Log) {
+  /** `wasFollowed` is true for a node whose address the server has changed itself, because the node was not running. */
+  constructor(
+    live: FollowedFarm,
+    machineOf: (node: Node) => SeenMachine | undefined,
+    clock: Clock,
+    log: Log,
+    wasFollowed: (node: Node) => boolean = () => false,
+  ) {
+    this.wasFollowed = wasFollowed;
     this.live = live;
     this.machineOf = machineOf;
     this.clock = clock;
@@ -58,6 +67,8 @@ export class DisruptedNodes {
     const running = this.farm.nodes.filter((node) => {
       const machine = this.machineOf(node);
       const isNew = !this.entries.has(node.name) && !listed.has(node.address);
+      const next = this.live.published.byName.get(node.name);
+      if (next !== undefined && next.address !== node.address && this.wasFollowed(next)) return false;
       return isNew && hasBooted(machine) && !isSilent(machine, this.clock.now());
     });
     this.farm = farm;

@@ -65,6 +65,7 @@ export class LiveFarm {
   private goodSources: ReadonlyMap<string, OverlaySource> = new Map();
   private readonly watchers: FSWatcher[] = [];
   private readonly listeners: ((published: Published) => void)[] = [];
+  private correct: ((farm: Farm) => Promise<boolean>) | undefined;
   private timer: NodeJS.Timeout | undefined;
   /** When the farm was last read, in milliseconds since the epoch. */
   private readAt = 0;
@@ -125,6 +126,11 @@ export class LiveFarm {
     this.listeners.push(listener);
   }
 
+  /** `correct` sees each reloaded farm before it is published. It returns true if it has changed farm.yaml. */
+  onRead(correct: (farm: Farm) => Promise<boolean>): void {
+    this.correct = correct;
+  }
+
   private nextRequest(): FarmReadRequest {
     const { directory, builtinOverlays, accounts, keepsHistory } = this.options;
     this.readAt = Date.now();
@@ -179,7 +185,8 @@ export class LiveFarm {
     const { log, readAgain = readFarm } = this.options;
     const before = this.current.farm;
     try {
-      const reading = await readAgain(this.nextRequest());
+      let reading = await readAgain(this.nextRequest());
+      if ((await this.correct?.(reading.farm)) === true) reading = await readAgain(this.nextRequest());
       if (this.isClosed) return;
       if (this.options.keepsHistory === true) this.keepServers(reading.farm);
       this.current = this.applyReading(reading);

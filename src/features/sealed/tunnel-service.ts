@@ -8,7 +8,7 @@ import type { Log } from '../../base/log.ts';
 import { hmac } from '../../base/secrets.ts';
 import type { HttpResponse } from '../../boot/http/responses.ts';
 import type { HttpRequest } from '../../boot/http/server.ts';
-import type { Node } from '../../farm/config/farm.ts';
+import { hasWrittenAddress, type Node } from '../../farm/config/farm.ts';
 import type { Logins } from '../../farm/config/node-trust.ts';
 import { seesDhcpOf } from '../../farm/machines/overlay-access.ts';
 import type { LiveFarm } from '../../farm/published/live.ts';
@@ -137,7 +137,7 @@ export class TunnelService {
     // NFS must have dropped the last boot's logins before the new key can reach it.
     if (!isTaken && this.seal.keyOf(name) === last?.key) await this.seal.logOutAll(name);
     if (isTaken || this.seal.keyOf(name) !== last?.key) return { reason: `${name} is running on another machine` };
-    const refusal = address === node.address ? undefined : await this.readdress(node, address);
+    const refusal = hasWrittenAddress(node, address) ? undefined : await this.readdress(node, address);
     if (refusal !== undefined) return refusal;
     if (this.isInUse(key)) return { reason: 'this key is in use' };
     this.dhcpAt.delete(name);

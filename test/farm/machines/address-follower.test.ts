@@ -1,11 +1,12 @@
 // When a node's address in farm.yaml follows another DHCP server, and when it must not.
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { ipv4, mac } from '../../../src/base/addresses.ts';
-import { loadFarm } from '../../../src/farm/config/config.ts';
+import { loadFarm, parseFarm } from '../../../src/farm/config/config.ts';
 import { indexFarm } from '../../../src/farm/config/registry.ts';
+import { configWarnings } from '../../../src/farm/config/warnings.ts';
 import { AddressFollower } from '../../../src/farm/machines/address-follower.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'farm-follow-'));
@@ -33,7 +34,7 @@ nodes:
     directory,
     published: read(),
     readNow: async () => {
-      live.published = read();
+      if (!readFileSync(join(directory, 'farm.yaml'), 'utf8').includes('oops')) live.published = read();
     },
   };
   const arp = new Map<string, number>();
@@ -49,6 +50,7 @@ nodes:
       seesDhcpOf: () => dhcp !== 'off',
       hasReportedSince: ({ name }) => reporting.has(name),
     },
+    machineOf: () => undefined,
     neighbourMac: (address) => mac(`52:54:00:00:00:0${arp.get(address)}`),
     log: (_level, event) => void events.push(event),
     clock: { now: () => 0 },
@@ -56,6 +58,7 @@ nodes:
   return {
     events,
     reporting,
+    live,
     follower,
     addresses: () => live.published.farm.nodes.map(({ address }) => address),
     /** The node with this number sends a request from `address`. */
@@ -132,4 +135,40 @@ it("a running node's other NIC is admitted after the node's next signed report",
   expect([await asks(9, '10.11.0.11'), await asks(9, '10.11.0.11')]).toEqual([false, false]);
   reporting.add('n1');
   expect(await asks(9, '10.11.0.11')).toBe(true);
+});
+
+it('a farm.yaml that cannot be changed is named as the cause', async () => {
+  const { asks, follower } = room();
+  appendFileSync(join(directory, 'farm.yaml'), 'oops: [\n');
+  await asks(1, '10.11.0.50');
+  expect(follower.problemOf('n1')).toMatchObject({
+    cause: 'address-not-saved',
+    reason: expect.stringContaining('10.11.0.50'),
+  });
+  expect(follower.problemOf('n2')).toBeUndefined();
+});
+
+it.each([
+  ['has moved to another subnet', '192.168.1.5/24', '192.168.1.130', ['n1', 'n2']],
+  ["has given the server a node's address", '10.11.0.12/24', '10.11.0.130', ['n2']],
+])(
+  'after the router %s, farm.yaml stays valid, and is corrected at the first boot',
+  async (_, server, lease, stale) => {
+    const { asks, addresses, live } = room();
+    const path = join(directory, 'farm.yaml');
+    writeFileSync(path, readFileSync(path, 'utf8').replace('10.11.0.1/24, router: 10.11.0.254', server));
+    await live.readNow();
+    const staleNodes = () => live.published.farm.nodes.flatMap(({ name, staleAddress }) => (staleAddress ? name : []));
+    expect(staleNodes()).toEqual(stale);
+    expect(configWarnings(live.published.farm)).toHaveLength(1);
+    expect(await asks(2, lease)).toBe(true);
+    expect(addresses()[1]).toBe(lease);
+    expect(staleNodes()).toEqual([]);
+  },
+);
+
+it.each(['full', 'proxy, check_mac: false'])('with dhcp: %s, an address outside the network is an error', (dhcp) => {
+  room([], dhcp);
+  const text = readFileSync(join(directory, 'farm.yaml'), 'utf8').replace('ip: 10.11.0.12', 'ip: 10.99.0.12');
+  expect(() => parseFarm(text, directory)).toThrow("is in none of the farm's networks");
 });
