@@ -1,10 +1,10 @@
 // Gives `farm node export` to a real dnsmasq and a real Kea, and asks them for addresses with udhcpc.
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
+import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { afterAll, afterEach, beforeAll, expect, vi } from 'vitest';
+import { afterAll, afterEach, beforeAll, expect, onTestFinished, vi } from 'vitest';
 import { folder, ip, isRoot, layWires, removeWires, space, testRequiring, udhcpc } from './dhcp-wires.ts';
 
 const command = fileURLToPath(new URL('../../bin/farm', import.meta.url));
@@ -89,6 +89,25 @@ testRequiring(['dnsmasq', 'udhcpc'], 'dnsmasq serves the exported nodes, and its
   const added = farm('node', 'import', leases, '--only', 'ada,dock');
   expect(added).toMatch(/^ada +id \d +10\.77\.1\.11 +52:54:00:77:00:01$/m);
   expect(added).toMatch(/^dock +id \d +10\.77\.1\.12 +52:54:00:77:00:02$/m);
+});
+
+testRequiring(['ip'], "an import leaves out the server's default gateway in the farm's network", async () => {
+  ip('-n', space.server, 'route', 'add', 'default', 'via', '10.77.1.254', 'dev', 'sa');
+  onTestFinished(() => void ip('-n', space.server, 'route', 'del', 'default'));
+  const importInto = (config: string, ...options: readonly string[]): string => {
+    writeFileSync(join(folder, 'farm.yaml'), config);
+    const input = 'name,mac,ip\nrouter,52:54:00:77:00:fe,10.77.1.254\nada,52:54:00:77:00:01,10.77.1.253\n';
+    const words = ['netns', 'exec', space.server, command, 'node', 'import', '-', ...options];
+    const { status, stdout, stderr } = spawnSync('ip', words, { cwd: folder, input, encoding: 'utf8' });
+    expect(status, stderr).toBe(0);
+    return stderr + stdout;
+  };
+  const proxy = networks.replace('sa,', 'sa, dhcp: proxy, range: 10.77.1.10-10.77.1.99,');
+  const onlyAda =
+    /^not imported: .*:2: router, whose address 10\.77\.1\.254 is this server's default gateway\nada .*\n$/;
+  expect(importInto(proxy)).toMatch(onlyAda);
+  expect(importInto(proxy, '--no-keep-addresses')).toMatch(onlyAda);
+  expect(importInto(proxy.replace('sa,', 'other,'))).toMatch(/^router +id 1 +10\.77\.1\.254/m);
 });
 
 testRequiring(['kea-dhcp4', 'udhcpc'], 'Kea serves the exported nodes', async () => {

@@ -55,6 +55,16 @@ export async function refuseIfRunning(directory: string, affected: readonly Affe
   ]);
 }
 
+/** Returns the names of those nodes that are running or may be. */
+export async function possiblyRunning(directory: string, nodes: readonly Node[]): Promise<ReadonlySet<string>> {
+  if (nodes.length === 0) return new Set();
+  const { running, doubtful } = await sortByState(
+    nodes.map((node) => ({ node })),
+    await statusIfKnown(directory),
+  );
+  return new Set([...running, ...doubtful].map(({ node }) => node.name));
+}
+
 /** A user who may edit farm.yaml may still be unable to ask the server. */
 async function statusIfKnown(directory: string): Promise<FarmStatus | undefined> {
   try {
@@ -69,10 +79,10 @@ async function statusIfKnown(directory: string): Promise<FarmStatus | undefined>
  * The status lags behind a power cut, and is old if no server runs. So a node counts as running only if a server says
  * so and the node answers, and as off only if neither is true.
  */
-async function sortByState(
-  affected: readonly Affected[],
+async function sortByState<Entry extends { readonly node: Node }>(
+  affected: readonly Entry[],
   status: FarmStatus | undefined,
-): Promise<{ readonly running: readonly Affected[]; readonly doubtful: readonly Affected[] }> {
+): Promise<{ readonly running: readonly Entry[]; readonly doubtful: readonly Entry[] }> {
   if (status === undefined) return { running: [], doubtful: affected };
   const byName = new Map(status.nodes.map((node) => [node.name, node]));
   const states = await inParallel(affected, maxProbes, async ({ node }) => {

@@ -4,14 +4,17 @@ import { Command, Option } from 'commander';
 import { type Ipv4, inNetwork } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
 import { readFileArgument } from '../../base/files/read-input.ts';
+import { defaultGateways } from '../../base/network/default-route.ts';
 import { loadFarm } from '../../farm/config/config.ts';
-import type { Network } from '../../farm/config/farm.ts';
+import type { Farm } from '../../farm/config/farm.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
+import { type Displaced, nodesInTheWay } from '../../farm/edit/displaced-nodes.ts';
 import { type KnownNode, mergeNodes, newNames } from '../../farm/edit/merge-nodes.ts';
 import { omissionLines } from '../../farm/edit/offers.ts';
 import { refusalError, refusalLines, sortRefusals } from '../../farm/edit/refusal.ts';
 import { chooseMachines } from '../../farm/import/choice.ts';
 import { formatOf, type ImportFormat, importFormats, importNodes } from '../../farm/import/formats.ts';
+import { withoutGateways } from '../../farm/import/gateways.ts';
 import type { Imported } from '../../farm/import/imported.ts';
 import { includesOf, noIncludes } from '../../farm/import/includes.ts';
 import { listText, printable } from '../../farm/import/list-text.ts';
@@ -19,7 +22,7 @@ import { dryRunOption } from '../dry-run.ts';
 import { warnOfMovedNodes } from '../id-warnings.ts';
 import { collectRepeated, farmDirectory } from '../options.ts';
 import { printAdded } from './added-nodes.ts';
-import { forceOption, runningNodesGuard } from './disruption-guard.ts';
+import { forceOption, possiblyRunning, runningNodesGuard } from './disruption-guard.ts';
 import { printDryRun } from './edit-warnings.ts';
 import { warnOfOldNames } from './old-names.ts';
 
@@ -72,12 +75,14 @@ export function nodeImport(): Command {
         const source = file === '-' ? 'standard input' : basename(file);
         const text = listText(readFileArgument(file), source);
         const read = format ?? formatOf(text);
-        let networks: readonly Network[] | undefined;
+        const directory = farmDirectory(command);
+        let loaded: Farm | undefined;
         // Load the farm lazily; that is slow with many nodes.
-        const fits = (address: Ipv4): boolean => {
-          networks ??= loadFarm(farmDirectory(command)).networks;
-          return networks.some(({ subnet }) => inNetwork(subnet, address));
+        const farm = (): Farm => {
+          loaded ??= loadFarm(directory);
+          return loaded;
         };
+        const fits = (address: Ipv4): boolean => farm().networks.some(({ subnet }) => inNetwork(subnet, address));
         const listed = importNodes(text, source, read, file === '-' ? noIncludes : includesOf(file), fits);
         printRemarks(listed);
         if (listed.nodes.length + listed.refused.length === 0)
@@ -86,7 +91,7 @@ export function nodeImport(): Command {
             `no machine was found in ${source}`,
             `it was read as ${read}; name another format with --format: ${importFormats.join(', ')}`,
           );
-        const chosen = chooseMachines(listed, only, exclude);
+        const chosen = withoutGateways(chooseMachines(listed, only, exclude), farm().networks, defaultGateways());
         printRemarks(chosen);
         const { nodes, refused } = chosen;
         const wanted = nodes.map((node) => ({
@@ -95,8 +100,9 @@ export function nodeImport(): Command {
           ...(keepAddresses ? {} : { address: undefined }),
           network: node.address === undefined || !keepAddresses ? network : undefined,
         }));
-        const directory = farmDirectory(command);
-        const edited = await mergeNodes(directory, wanted, dryRun, runningNodesGuard({ force, dryRun }), (unfit) => {
+        const running = await possiblyRunning(directory, force ? [] : nodesInTheWay(farm().nodes, wanted));
+        const guard = runningNodesGuard({ force, dryRun });
+        const edited = await mergeNodes(directory, wanted, running, dryRun, guard, (unfit) => {
           const all = [...refused, ...unfit];
           if (all.length > 0 && (!skip || unfit.length === nodes.length))
             throw refusalError(all, nodes.length - unfit.length);
@@ -104,8 +110,9 @@ export function nodeImport(): Command {
         printNotImported(sortRefusals([...refused, ...edited.refused]).flatMap(refusalLines));
         printNotImported(omissionLines(edited.omissions));
         for (const note of edited.notes) process.stderr.write(`${note}\n`);
+        printDisplaced(edited.displaced);
         if (dryRun) return printDryRun(edited);
-        printKnown(edited.known);
+        printKnown(edited.known, edited.displaced);
         if (edited.known.some(({ differences }) => differences.length > 0)) warnOfMovedNodes(edited);
         warnOfOldNames(directory, newNames(edited.known));
         printAdded(directory, edited);
@@ -113,8 +120,18 @@ export function nodeImport(): Command {
     );
 }
 
-function printKnown(known: readonly KnownNode[]): void {
-  const same = known.filter(({ differences }) => differences.length === 0).map(({ name }) => name);
+function printDisplaced(displaced: readonly Displaced[]): void {
+  for (const { node, placeholder } of displaced)
+    process.stderr.write(
+      `note: the list gives ${node.address} to another machine, so ${node.name} gets the placeholder ${placeholder} until it boots\n`,
+    );
+}
+
+function printKnown(known: readonly KnownNode[], displaced: readonly Displaced[]): void {
+  const moved = new Set(displaced.map(({ node }) => node.name));
+  const same = known
+    .filter(({ name, differences }) => differences.length === 0 && !moved.has(name))
+    .map(({ name }) => name);
   if (same.length > 0) console.log(`unchanged: ${foldNames(same)}`);
   for (const { name, differences } of known) {
     const changes = differences.map(({ key, before, after }) => `${key} ${valueText(before)} -> ${valueText(after)}`);

@@ -36,6 +36,11 @@ export function hasPrivateTree(directory: string, name: string): boolean {
   return existsSync(privateDirectory(directory, name));
 }
 
+/** Returns true if the server corrects the node's `ip` when it boots, which takes its MAC address. */
+export function hasPlaceholder({ mac }: NodeIdentity, network: Network): boolean {
+  return network.checksMacs && mac !== undefined;
+}
+
 export class NodeAllocator {
   /** Notes on the ids and addresses that were left to other machines. */
   readonly skipped = new Set<string>();
@@ -66,10 +71,21 @@ export class NodeAllocator {
     const held = new Map<NewNode, FarmError>();
     for (const { word, text } of claimsOf(machine)) {
       const holder = this.holders.get(word);
-      if (holder !== undefined && !held.has(holder)) held.set(holder, duplicateError(text, holder));
+      if (holder === undefined || held.has(holder)) continue;
+      const hint = word === `ip ${machine.address}` ? this.placeholderHint(holder) : undefined;
+      held.set(holder, duplicateError(text, holder, hint));
     }
     const misplaced = machine.address === undefined ? undefined : this.addressError(machine.address, machine.network);
     return [...held.values(), ...(misplaced === undefined ? [] : [misplaced])];
+  }
+
+  /** Says how to free the address of `holder`, if that is only a placeholder. */
+  private placeholderHint(holder: NewNode): string | undefined {
+    const { name, address } = holder;
+    const network = address === undefined ? undefined : this.findNetwork(address);
+    if (network === undefined || !hasPlaceholder(holder, network)) return undefined;
+    const command = `farm node set ${name} ip=${this.nextFreeIn(network) ?? 'ADDRESS'}`;
+    return `leave the address out, since the other DHCP server chooses it, or give ${name} another placeholder: ${command}`;
   }
 
   private addressError(address: Ipv4, network: string | undefined): FarmError | undefined {
@@ -177,7 +193,12 @@ function claimsOf(machine: NewNode): readonly { readonly word: string; readonly 
   ];
 }
 
-function duplicateError(text: string, holder: NewNode): FarmError {
+/** `nodeHint` applies if the holder is a node of farm.yaml. */
+function duplicateError(
+  text: string,
+  holder: NewNode,
+  nodeHint = 'choose another, or change that node in farm.yaml',
+): FarmError {
   const { name, id, address, place } = holder;
   if (place !== undefined) {
     return new FarmError(
@@ -189,5 +210,5 @@ function duplicateError(text: string, holder: NewNode): FarmError {
   if (name === undefined || id === undefined || address === undefined)
     return new FarmError('node.duplicate', `${text} is given twice`, 'leave one of them out');
   const held = `belongs to ${name} already (id ${id}, ${identityText(holder)}, ${address})`;
-  return new FarmError('node.duplicate', `${text} ${held}`, 'choose another, or change that node in farm.yaml');
+  return new FarmError('node.duplicate', `${text} ${held}`, nodeHint);
 }

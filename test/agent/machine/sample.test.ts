@@ -97,7 +97,7 @@ enp3s0:50 1 0 0 0 0 0 0 5 1 0 0 0 0 0 0
   test('gives the interface of the default route', () => {
     const route =
       'Iface\tDestination\tGateway\tFlags\tRefCnt\tUse\tMetric\tMask\tMTU\neth1\t00000B0A\t00000000\t0001\t0\t0\t0\t00FFFFFF\t0\neth0\t00000000\t01000B0A\t0003\t0\t0\t0\t00000000\t0\n';
-    expect(defaultRoutesIn(route)).toEqual(['eth0']);
+    expect(defaultRoutesIn(route).map(({ nic }) => nic)).toEqual(['eth0']);
     expect(defaultRoutesIn('Iface\tDestination\n')).toEqual([]);
   });
 

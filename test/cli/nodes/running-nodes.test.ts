@@ -104,6 +104,29 @@ describe('a command', () => {
     expect(await node(`import ${list} --force`)).toContain('n1: ip 127.77.0.11 -> 127.77.0.14');
   });
 
+  it.each([
+    ['n1', '127.77.0.11'],
+    ['alone', '127.77.0.13'],
+  ])("gives the address of %s to a list's machine only with --force, beside another DHCP server", async (name, ip) => {
+    await server.edit('eth1,', 'eth1, dhcp: proxy,');
+    const list = join(directory, 'list.csv');
+    writeFileSync(list, `name,mac,ip\nada,52:54:00:00:00:08,${ip}\nbob,52:54:00:00:00:09,127.77.0.14\n`);
+    const reason = `list.csv:2: ada: address ${ip} belongs to ${name}, which seems to be running`;
+    await expect(node(`import ${list}`)).rejects.toThrow(reason);
+    const output = await node(`import ${list} --skip`);
+    expect(output).toContain(reason);
+    expect(output.match(/\w+(?= gets the placeholder)/g)).toEqual(['off']);
+    expect(await node(`import ${list} --force`)).toContain(`warning: ${name} is running`);
+  });
+
+  it('gives the address of a node that answers to no machine of a list while the server is stopped', async () => {
+    await server.edit('eth1,', 'eth1, dhcp: proxy,');
+    await server.stop();
+    const list = join(directory, 'list.csv');
+    writeFileSync(list, 'mac,ip\n52:54:00:00:00:08,127.77.0.11\n');
+    await expect(node(`import ${list}`)).rejects.toMatchObject({ code: 'node.running' });
+  });
+
   it.each(['set n1 mac=52:54:00:00:00:09', 'set ram id=9', 'set alone ip=127.77.0.50', 'rename ram memory'])(
     'only warns of %s, which takes no files',
     async (words) => {
