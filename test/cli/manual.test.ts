@@ -30,6 +30,8 @@ it.each([
   ['power', 'name one of commands/power, nodes/power'],
   ['nodes/storage#a-comment', 'its sections are storage, disks-and-home, names, swap'],
   ['nodes', 'list the pages with: farm docs'],
+  ['SWAP', 'these parts mention it:\n  farm docs nodes/storage#swap'],
+  ['path', 'these parts mention it:\n  farm docs nodes/storage#names'],
   ['', 'list the pages with: farm docs'],
 ])('refuses %j, and says what there is', (name, hint) => {
   expect(() => citedText(directory, name)).toThrow(expect.objectContaining({ code: 'docs.unknown', hint }));

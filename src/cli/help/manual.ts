@@ -4,6 +4,10 @@ import { join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
 import { printable } from '../../base/printable.ts';
 
+const maxSuggestions = 6;
+/** A word in a heading counts as much as this many in the text. */
+const headingWeight = 5;
+
 export interface Section {
   readonly title: string;
   /** The name that GitHub gives to the heading in links. */
@@ -47,7 +51,7 @@ export function sections(page: string): readonly Section[] {
 /** Returns the page or section that `citation` names. Throws `FarmError` `docs.unknown` and `docs.missing`. */
 export function citedText(directory: string, citation: string): string {
   const [path = '', anchor] = citation.split('#');
-  const name = findPage(pageNames(directory), path);
+  const name = findPage(directory, path);
   const page = pageText(directory, name);
   if (anchor === undefined) return page;
   const all = sections(page);
@@ -61,7 +65,8 @@ export function citedText(directory: string, citation: string): string {
 }
 
 /** Also accepts a page as links and older farm.yaml files write it: `../nodes/power.md`, `docs/nodes/power.md`. */
-function findPage(names: readonly string[], path: string): string {
+function findPage(directory: string, path: string): string {
+  const names = pageNames(directory);
   const wanted = path.replace(/^(?:\.\.?\/|docs\/)+/, '').replace(/\.md$/, '');
   if (names.includes(wanted)) return wanted;
   const [match, ...others] = names.filter((name) => name.endsWith(`/${wanted}`));
@@ -69,7 +74,7 @@ function findPage(names: readonly string[], path: string): string {
     throw new FarmError(
       'docs.unknown',
       `the manual has no page "${printable(path)}"`,
-      'list the pages with: farm docs',
+      searchHint(directory, names, wanted),
     );
   if (others.length === 0) return match;
   throw new FarmError(
@@ -77,4 +82,26 @@ function findPage(names: readonly string[], path: string): string {
     `the manual has several pages "${wanted}"`,
     `name one of ${[match, ...others].join(', ')}`,
   );
+}
+
+/** Suggests the sections that say most about `word`. */
+function searchHint(directory: string, names: readonly string[], word: string): string {
+  const listHint = 'list the pages with: farm docs';
+  const wanted = word.trim().toLowerCase();
+  if (wanted === '') return listHint;
+  const count = (text: string): number => text.toLowerCase().split(wanted).length - 1;
+  const found = names.flatMap((name) =>
+    sections(pageText(directory, name)).map(({ title, anchor, text }, index, all) => {
+      const subsectionStart = text.indexOf(all[index + 1]?.text ?? '');
+      const ownText = subsectionStart > 0 ? text.slice(0, subsectionStart) : text;
+      const citation = index === 0 ? name : `${name}#${anchor}`;
+      return { citation, score: headingWeight * count(title) + count(ownText) };
+    }),
+  );
+  const best = found
+    .filter(({ score }) => score > 0)
+    .sort((a, b) => b.score - a.score)
+    .slice(0, maxSuggestions);
+  if (best.length === 0) return listHint;
+  return ['these parts mention it:', ...best.map(({ citation }) => `  farm docs ${citation}`)].join('\n');
 }
