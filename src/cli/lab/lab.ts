@@ -43,7 +43,9 @@ export function labCommand(): Command {
           const farm = directory(command);
           const { memory, ...choice } = options;
           const lab = await bringUpLab(farm, machines, { memoryMiB: memory, ...choice, keep: true });
-          console.log(`${lab.machines.length} machines are switched on: ${lab.machines.join(' ')}`);
+          console.log(
+            `${machineCount(lab)} ${lab.machines.length === 1 ? 'is' : 'are'} switched on: ${lab.machines.join(' ')}`,
+          );
           console.log(labUsageHints(farm, lab));
           if (choice.screen === true) console.log(vncHints(lab));
         }),
@@ -118,7 +120,7 @@ export function labCommand(): Command {
         .argument('<directory>', 'new directory for the copy')
         .action(async (saved: string, to: string) => {
           const lab = await resumeLab(saved, to, { serve: serveCommand, keep: true });
-          console.log(`${lab.machines.length} machines resumed: ${lab.machines.join(' ')}`);
+          console.log(`${machineCount(lab)} resumed: ${lab.machines.join(' ')}`);
           console.log(labUsageHints(resolve(to), lab));
         }),
     )
@@ -156,4 +158,8 @@ function runningLab(directory: string): Lab {
   const lab = findLab(labDirectory(directory));
   if (lab === undefined) throw new FarmError('lab.down', 'no lab runs for this farm', 'start one with: farm lab up');
   return lab;
+}
+
+function machineCount({ machines }: Lab): string {
+  return machines.length === 1 ? '1 machine' : `${machines.length} machines`;
 }
