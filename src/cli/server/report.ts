@@ -1,5 +1,5 @@
 // farm report: writes a text file for a bug report, and sends it nowhere.
-import { accessSync, constants, lstatSync, writeFileSync } from 'node:fs';
+import { accessSync, constants, lstatSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { Command } from 'commander';
 import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
@@ -39,7 +39,10 @@ export function reportCommand(): Command {
       try {
         writeFileSync(path, text, { flag: 'wx', mode: 0o600 });
       } catch (error) {
-        throw systemCode(error) === 'EEXIST' ? existsError(path) : unwritableError(path, error);
+        if (systemCode(error) === 'EEXIST') throw existsError(path);
+        // A full disk lets the file be created, and then refuses its text.
+        rmSync(path, { force: true });
+        throw unwritableError(path, error);
       }
       process.stdout.write(summary(path, missing));
     });
