@@ -1,8 +1,8 @@
 // Records the lab's pid with its start time, to detect pid reuse.
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, readlinkSync, writeFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import * as z from 'zod';
-import { FarmError } from '../base/errors.ts';
+import { FarmError, unlessError } from '../base/errors.ts';
 import { processStartTime } from '../base/process-start.ts';
 import { processFile } from './lab-files.ts';
 
@@ -26,6 +26,14 @@ export function readProcess(directory: string): LabProcess | undefined {
   } catch {
     return undefined; // missing, or torn by a crash
   }
+}
+
+/** Returns the lab's process if it runs, unless the caller is in the lab's network. */
+export function labSeenFromOutside(directory: string): LabProcess | undefined {
+  const lab = readProcess(directory);
+  if (lab === undefined || lab.hasServerVm) return lab;
+  const network = unlessError(['EACCES', 'ENOENT'], () => readlinkSync(`/proc/${lab.pid}/ns/net`));
+  return network === readlinkSync('/proc/self/ns/net') ? undefined : lab;
 }
 
 export function alive(process: LabProcess): boolean {

@@ -39,6 +39,18 @@ it.concurrent.each([
     /^ok +other DHCP, main .* offers n2 the address 192\.168\.1\.50.*\nwarn .* an address to n1,/m,
   ],
   [
+    "reserves the server's address for a node",
+    'proxy',
+    `router $POOL --no-ping --dhcp-host=${n1},192.168.1.2`,
+    /^BAD +other DHCP, main .* offers n1 the address 192\.168\.1\.2, which is this server's own/m,
+  ],
+  [
+    'has a wider network',
+    'proxy',
+    'router $POOL,255.255.254.0 --no-ping',
+    /^warn +other DHCP, main +the netmask from 192\.168\.1\.1 is \/23/m,
+  ],
+  [
     'names an old boot file to UEFI, by options',
     'proxy',
     'router $POOL --no-ping --dhcp-match=set:efi,93,7 --dhcp-boot=tag:efi,old.efi,,192.168.1.5',
@@ -90,4 +102,19 @@ it.concurrent('tells a server whose lease has changed to follow it, and not to t
     farm serve`);
   expect(screen).toContain('eth0 has 192.168.1.77/24 now: write `address: 192.168.1.77/24` in network main');
   expect(screen).not.toContain('ip addr add');
+});
+
+it.concurrent('sends no probe beside a lab of the farm', async () => {
+  // A process in another network namespace stands for the lab.
+  const screen = await besideRouter(/* sh */ `
+    ${farmWith('proxy')}
+    router $POOL --no-ping
+    mkdir .lab
+    unshare --net sh -c 'sleep 600 & echo $! >/run/lab.pid'
+    pid=$(cat /run/lab.pid)
+    printf '{"pid":%s,"start":"%s"}' $pid $(cut -d ' ' -f 22 /proc/$pid/stat) >.lab/pid.json
+    farm doctor; cat /run/dnsmasq.log`);
+  expect(screen).toContain('run: farm lab shell farm doctor');
+  expect(screen).toContain('IP range');
+  expect(screen).not.toMatch(/DHCPDISCOVER|other DHCP, main/);
 });

@@ -6,7 +6,7 @@ import { Command } from 'commander';
 import { truePath } from '../../base/files/mounts.ts';
 import { isWithin } from '../../base/files/paths.ts';
 import { loadFarm } from '../../farm/config/config.ts';
-import { stateDirectory } from '../../farm/config/directory.ts';
+import { labDirectory, stateDirectory } from '../../farm/config/directory.ts';
 import type { Farm } from '../../farm/config/farm.ts';
 import { loadParts } from '../../farm/config/features.ts';
 import { withAccounts } from '../../farm/config/users/server-account-files.ts';
@@ -32,7 +32,7 @@ import {
   oldImageFinding,
   programFinding,
 } from '../../farm/explain/doctor-programs.ts';
-import { type Finding, findingJson } from '../../farm/explain/finding.ts';
+import { type Finding, findingJson, withoutDoctorHint } from '../../farm/explain/finding.ts';
 import { lackingDeviceFindings } from '../../farm/explain/hardware/lacking-devices.ts';
 import { moduleOptionFindings } from '../../farm/explain/hardware/module-options.ts';
 import { pendingIdChangeFindings } from '../../farm/explain/images/id-changes.ts';
@@ -50,6 +50,7 @@ import { passwordFindings } from '../../farm/users/password-findings.ts';
 import type { Feature } from '../../feature.ts';
 import { packProgram } from '../../image/boot/boot-pack.ts';
 import type { DamagedImage } from '../../image/manifest.ts';
+import { labSeenFromOutside } from '../../lab/lab-process.ts';
 import { directoryNote } from '../directory-note.ts';
 import { conflictSummary } from '../farm-conflicts.ts';
 import { fetchStatus } from '../farm-status.ts';
@@ -88,7 +89,10 @@ export function doctorCommand(features: readonly Feature[]): Command {
       const { damaged, misplaced } = imageFaults({ directory, names, overlay: trial.files });
       const status = await fetchStatus(directory);
       const { serving, nodes, faults = [...trial.faults, ...misplaced] } = status;
-      const facts = await gatherFacts(farm, status, process.getuid?.() === 0, faults);
+      const facts = await gatherFacts(farm, status, process.getuid?.() === 0, {
+        overlayFaults: faults,
+        runningLab: labSeenFromOutside(labDirectory(directory)),
+      });
       const ofNodes = serving ? nodeFindings(nodes, Date.now()) : [];
       const homes = storageFindings(farm, facts.serverAccounts?.kind !== 'failed');
       const findings: Finding[] = [
@@ -122,7 +126,7 @@ export function doctorCommand(features: readonly Feature[]): Command {
       ];
       for (const check of await loadParts(features.map(({ doctor }) => doctor)))
         findings.push(...(await check({ farm, status, facts })));
-      reportFindings(command, options, findings);
+      reportFindings(command, options, findings.map(withoutDoctorHint));
       if (findings.some(({ state, mayStopEveryBoot }) => state === 'bad' || mayStopEveryBoot)) process.exitCode = 1;
     });
 }

@@ -1,8 +1,8 @@
 // Collects this machine's NIC, port, firewall, clock and disk state for `farm doctor`.
 
-import { accessSync, constants, existsSync, readdirSync, readFileSync, statfsSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { FarmError, hasCode, systemCode, unlessError } from '../../base/errors.ts';
+import { FarmError, systemCode, unlessError } from '../../base/errors.ts';
 import { listDirectory } from '../../base/files/list-directory.ts';
 import { defaultRouteInterfaces } from '../../base/network/default-route.ts';
 import { interfaceAddresses } from '../../base/network/interface-addresses.ts';
@@ -20,6 +20,7 @@ import { sampleAddress } from './booting-nodes.ts';
 import type { ServerAccountsFact, ServerFacts } from './doctor.ts';
 import type { ServerNic } from './doctor-nic.ts';
 import { tryPorts } from './doctor-ports.ts';
+import { readFarmDisks } from './doctor-space.ts';
 import { parseFilterTables } from './firewall/tables.ts';
 import { type FarmActivity, probeNetwork } from './other-dhcp/farm-probe.ts';
 import type { DhcpProbe } from './other-dhcp/offers.ts';
@@ -32,22 +33,21 @@ export async function gatherFacts(
   farm: Farm,
   { serving, nodes }: Pick<FarmStatus, 'serving' | 'nodes'>,
   isRoot: boolean,
-  overlayFaults: ServerFacts['overlayFaults'],
+  { overlayFaults, runningLab }: Pick<ServerFacts, 'overlayFaults' | 'runningLab'>,
 ): Promise<ServerFacts> {
   const { directory } = farm;
-  const runningNodes = new Set(nodes.flatMap(({ name, stage }) => (serving && stage === 'up' ? [name] : [])));
   const nics = readNics();
   const [otherServers, firewall, clockSynchronised] = await Promise.all([
-    isRoot ? probes(farm, nics, { serving, runningNodes }) : new Map<string, DhcpProbe>(),
-    filterTables(),
+    isRoot && runningLab === undefined ? probes(farm, nics, { serving, nodes }) : new Map<string, DhcpProbe>(),
+    runningLab === undefined ? filterTables() : undefined,
     synchronised(),
   ]);
-  const { bavail, bsize } = statfsSync(imagesDirectory(directory));
   const images = new Images(directory, []);
   const wanted = new Set([...farm.profiles, ...farm.nodes.map(({ profile }) => profile)].map(({ image }) => image));
   return {
     isRoot,
     serving,
+    runningLab,
     nics,
     routes: await routesToNodes(farm, nics, nodes),
     startErrors: isRoot && !serving ? startErrors(farm) : [],
@@ -55,8 +55,7 @@ export async function gatherFacts(
     otherServers,
     firewall,
     clockSynchronised,
-    freeBytes: bavail * bsize,
-    isReadOnly: isMountedReadOnly(stateDirectory(directory)),
+    disks: readFarmDisks(directory),
     fullSharedPaths: fullSharedPaths(directory, farm),
     keyMode: keyMode(directory),
     builtImages: new Set(
@@ -89,18 +88,6 @@ async function routesToNodes(
     if (isReady && !isProven) routes.set(network.name, await lookUpRoute(network.server, sampleAddress(farm, network)));
   }
   return routes;
-}
-
-function isMountedReadOnly(path: string): boolean {
-  try {
-    accessSync(path, constants.W_OK);
-    return false;
-  } catch (error) {
-    // Other checks report a missing directory and a lack of permission.
-    if (hasCode(error, ['EACCES', 'EPERM', 'ENOENT'])) return false;
-    if (hasCode(error, ['EROFS'])) return true;
-    throw error;
-  }
 }
 
 function accountsFact(farm: Farm): ServerAccountsFact | undefined {

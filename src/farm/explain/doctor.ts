@@ -14,6 +14,7 @@ import { nicFindings, type ServerNic } from './doctor-nic.ts';
 import { optionFindings } from './doctor-options.ts';
 import { overlapFindings } from './doctor-overlap.ts';
 import { routeFindings } from './doctor-routes.ts';
+import { type FarmDisk, spaceFindings } from './doctor-space.ts';
 import type { Finding } from './finding.ts';
 import { firewallFindings } from './firewall/findings.ts';
 import type { FilterTable } from './firewall/tables.ts';
@@ -46,6 +47,8 @@ export interface ServerFacts extends ImageFacts {
   readonly serving: boolean;
   /** True if systemd starts this farm's server at every boot. */
   readonly isServiceEnabled?: boolean;
+  /** Set if the farm runs in a lab and doctor outside it, where the network is not that of the nodes. */
+  readonly runningLab?: { readonly hasServerVm: boolean } | undefined;
   readonly nics: ReadonlyMap<string, ServerNic>;
   /** The routes to the nodes, by network name. */
   readonly routes?: ReadonlyMap<string, Route | undefined>;
@@ -58,9 +61,7 @@ export interface ServerFacts extends ImageFacts {
   /** Undefined if the firewall could not be queried. */
   readonly firewall: readonly FilterTable[] | undefined;
   readonly clockSynchronised: boolean | undefined;
-  readonly freeBytes: number;
-  /** True if the file system with `state/` is mounted read-only. */
-  readonly isReadOnly: boolean;
+  readonly disks: readonly FarmDisk[];
   readonly fullSharedPaths: readonly FullSharedPath[];
   /** Permission bits of the farm's key. */
   readonly keyMode: number;
@@ -74,20 +75,11 @@ export interface ServerFacts extends ImageFacts {
   readonly maxNeighbours: number | undefined;
 }
 
-/** Fits two image versions with packed roots, as needed during a rebuild. */
-const recommendedFreeBytes = 4 * 1024 ** 3;
-const minFreeBytes = 512 * 1024 ** 2;
-
 export function diagnose(farm: Farm, facts: ServerFacts): readonly Finding[] {
   const uplinks = [...facts.nics].flatMap(([name, { hasDefaultRoute }]) => (hasDefaultRoute === true ? name : []));
   return [
     ...checkPrivileges(facts),
-    ...farm.networks.flatMap((network) => [
-      ...nicFindings(network, facts.nics, severityIn(farm, network)),
-      ...overlapFindings(network, facts.nics),
-      ...routeFindings(farm, network, facts.routes?.get(network.name)),
-      ...otherDhcp(farm, network, facts),
-    ]),
+    ...networkFindings(farm, facts),
     ...checkService(facts),
     ...(facts.startErrors ?? []).map((error): Finding => ({ check: 'server', state: 'bad', ...error })),
     ...ports(facts),
@@ -101,11 +93,31 @@ export function diagnose(farm: Farm, facts: ServerFacts): readonly Finding[] {
     ...optionFindings(farm),
     ...checkArpTable(farm, facts),
     ...serverUsers(farm, facts),
-    checkFreeSpace(facts),
+    ...spaceFindings(farm, facts.disks),
     ...facts.fullSharedPaths.map(fullSharedPath),
     checkKeyMode(farm, facts),
     checkClock(facts),
   ];
+}
+
+function networkFindings(farm: Farm, facts: ServerFacts): readonly Finding[] {
+  if (facts.runningLab !== undefined)
+    return [
+      {
+        check: 'network',
+        state: 'warn',
+        message: 'this farm runs in a lab with a network of its own, so interfaces, DHCP and firewall were not checked',
+        hint: facts.runningLab.hasServerVm
+          ? "to check this machine's network, first stop the lab: farm lab down"
+          : "to check the lab's network, run: farm lab shell farm doctor",
+      },
+    ];
+  return farm.networks.flatMap((network) => [
+    ...nicFindings(network, facts.nics, severityIn(farm, network)),
+    ...overlapFindings(network, facts.nics),
+    ...routeFindings(farm, network, facts.routes?.get(network.name)),
+    ...otherDhcp(farm, network, facts),
+  ]);
 }
 
 /** Where farm gives no addresses and has no nodes, a fault harms nobody. */
@@ -252,24 +264,6 @@ function serverUsers({ usersFromServer: wanted }: Farm, { serverAccounts: fact }
       }),
     ),
   ];
-}
-
-function checkFreeSpace({ freeBytes, isReadOnly }: ServerFacts): Finding {
-  if (isReadOnly)
-    return {
-      check: 'space',
-      state: 'bad',
-      message: 'the file system with state/ is read-only, so farm can store nothing',
-      hint: 'look for disk errors with dmesg; if there are none, remount it writable',
-    };
-  const message = `${(freeBytes / 1024 ** 3).toFixed(1)} GiB are free for images and the nodes' files`;
-  if (freeBytes >= recommendedFreeBytes) return { check: 'space', state: 'ok', message };
-  return {
-    check: 'space',
-    state: freeBytes < minFreeBytes ? 'bad' : 'warn',
-    message,
-    hint: 'free some disk space (df -h shows the disks); an image needs about 2 GiB while it is built',
-  };
 }
 
 function fullSharedPath({ path, writableBytes }: FullSharedPath): Finding {

@@ -20,3 +20,11 @@ export interface FindingJson extends Pick<Finding, 'check' | 'state'> {
 export function findingJson({ check, state, message, hint, mayStopEveryBoot: _, ...rest }: Finding): FindingJson {
   return { check, state, says: message, ...(hint === undefined ? {} : { remedy: hint }), ...rest };
 }
+
+/** The problems of `farm status` send the reader to doctor. In doctor's own output, they point to its other findings. */
+export function withoutDoctorHint(finding: Finding): Finding {
+  const hint = finding.hint
+    ?.replace(/\brun: farm doctor$/, "see doctor's other findings")
+    .replace(/\bwith: farm doctor$/, "in doctor's other findings");
+  return { ...finding, hint };
+}

@@ -8,6 +8,7 @@ import type { Node } from '../../../src/farm/config/farm.ts';
 import { diagnose, type ServerFacts, type TriedPort, wantedPorts } from '../../../src/farm/explain/doctor.ts';
 import type { ServerNic } from '../../../src/farm/explain/doctor-nic.ts';
 import { tryPorts } from '../../../src/farm/explain/doctor-ports.ts';
+import type { FarmDisk } from '../../../src/farm/explain/doctor-space.ts';
 import type { Finding } from '../../../src/farm/explain/finding.ts';
 import { parseFilterTables } from '../../../src/farm/explain/firewall/tables.ts';
 import { selectNodes } from '../../../src/farm/select-nodes.ts';
@@ -25,6 +26,19 @@ const ports = (service?: string, found: TriedPort['found'] = 'taken'): readonly 
   wantedPorts(farm).map((port) => ({ ...port, found: port.service === service ? found : 'free' }));
 
 const eth1: ServerNic = { up: true, carrier: true, addresses: [{ address: ipv4('10.11.0.1'), prefix: 24 }] };
+const disk: FarmDisk = {
+  name: '/dev/sda1 on /',
+  parts: ['farm.yaml', 'state/', 'images/'],
+  freeBytes: 1e11,
+  hasFreeInodes: true,
+  isReadOnly: false,
+};
+const apartFromImages = (facts: Partial<FarmDisk>): Partial<ServerFacts> => ({
+  disks: [
+    { ...disk, parts: ['farm.yaml', 'state/'], ...facts },
+    { ...disk, parts: ['images/'] },
+  ],
+});
 const well: ServerFacts = {
   isRoot: true,
   serving: false,
@@ -33,8 +47,7 @@ const well: ServerFacts = {
   otherServers: new Map([['main', { kind: 'heard', nodes: [], offers: [] }]]),
   firewall: [],
   clockSynchronised: true,
-  freeBytes: 1e11,
-  isReadOnly: false,
+  disks: [disk],
   fullSharedPaths: [],
   keyMode: 0o600,
   builtImages: new Set(['debian-13']),
@@ -68,6 +81,7 @@ describe('farm doctor', () => {
   });
 
   it.each<[string, Partial<ServerFacts>]>([
+    ['a small disk for state/', apartFromImages({ freeBytes: 1e9 })],
     ['a running service', { isServiceEnabled: true, serving: true }],
     ['an uplink in the next network', { nics: besideEth1('10.11.1.100', 24) }],
     ['a single address of the network on another interface', { nics: besideEth1('10.11.0.2', 32) }],
@@ -145,14 +159,28 @@ describe('farm doctor', () => {
       { builtImages: new Set(['rocky']) },
       /^bad image debian-13: .* -> farm image build debian-13; or set the profile's `image` in farm.yaml to rocky$/,
     ],
-    ['little space', { freeBytes: 1e9 }, /^warn space: 0\.9 GiB are free/],
+    ['little space', { disks: [{ ...disk, freeBytes: 1e9 }] }, /^warn space: 0\.9 GiB are free/],
     [
       'a full disk under /home',
       { fullSharedPaths: [{ path: '/home', writableBytes: 0 }] },
       /^warn space: the disk with shared\/home is nearly full: nodes can write 0 MiB more/,
     ],
-    ['no space', { freeBytes: 1e8 }, /^bad space: 0\.1 GiB are free/],
-    ['a read-only disk', { isReadOnly: true }, /^bad space: the file system with state\/ is read-only/],
+    ['no space', { disks: [{ ...disk, freeBytes: 1e8 }] }, /^bad space: 0\.1 GiB are free/],
+    [
+      'a read-only disk',
+      apartFromImages({ isReadOnly: true }),
+      /^bad space: .* state\/ \(\/dev\/sda1 on \/\) is read-only/,
+    ],
+    ['little space for state/', apartFromImages({ freeBytes: 2e7 }), /^warn space: .* free for farm\.yaml, state\//],
+    ['a full disk for state/', apartFromImages({ freeBytes: 0 }), /^bad space: .* is full/],
+    ['a disk without inodes', apartFromImages({ hasFreeInodes: false }), /^bad space: .* has no free inodes/],
+    ['a read-only farm.yaml', apartFromImages({ parts: ['farm.yaml'], isReadOnly: true }), /^warn space: .* read-only/],
+    [
+      'a lab, and not the NIC',
+      { runningLab: { hasServerVm: false }, nics: new Map() },
+      /^warn network: .* farm lab shell farm doctor$/,
+    ],
+    ['a lab without a shell', { runningLab: { hasServerVm: true } }, /^warn network: .* farm lab down$/],
     [
       'a key that others read',
       { keyMode: 0o644 },

@@ -3,10 +3,13 @@ import { describe, expect, it } from 'vitest';
 import { ipv4, mac } from '../../../src/base/addresses.ts';
 import { parseFarm } from '../../../src/farm/config/config.ts';
 import { missingAddressHint } from '../../../src/farm/explain/address-advice.ts';
+import { withoutDoctorHint } from '../../../src/farm/explain/finding.ts';
+import { askingOrder } from '../../../src/farm/explain/other-dhcp/farm-probe.ts';
 import { dhcpFindings } from '../../../src/farm/explain/other-dhcp/findings.ts';
 import { type Offer, readOffer } from '../../../src/farm/explain/other-dhcp/offers.ts';
 import { type ProbeRequest, probePacket, requestsOf } from '../../../src/farm/explain/other-dhcp/requests.ts';
 import { offerTimeoutMs, Survey } from '../../../src/farm/explain/other-dhcp/survey.ts';
+import { overdue } from '../../../src/farm/machines/stuck/problems.ts';
 import { isProbeToDrop } from '../../../src/protocols/dhcp/discover.ts';
 import { addressesValue, option, textValue } from '../../../src/protocols/dhcp/options.ts';
 import type { DhcpPacket } from '../../../src/protocols/dhcp/packet.ts';
@@ -59,6 +62,13 @@ const withOptions = (texts: Record<number, string>, siaddr = ipv4('0.0.0.0')): R
   return () => ({ ...lease, siaddr, options: { ...lease.options, ...options } });
 };
 const onlyStranger: Router = ({ node }) => (node === undefined ? lease : undefined);
+const withMask =
+  (mask: string, address = '10.0.0.100'): Router =>
+  () => ({ yiaddr: ipv4(address), options: { ...lease.options, [option.subnetMask]: addressesValue([ipv4(mask)]) } });
+const serverAddressFor =
+  (who: string | undefined): Router =>
+  ({ node }) =>
+    node === who ? { ...lease, yiaddr: server } : lease;
 
 describe('the findings', () => {
   it("judge and advise the script's URL by `http_port`", () => {
@@ -75,6 +85,7 @@ describe('the findings', () => {
     ['dhcp: full', 'nobody answers', () => undefined],
     ['dhcp: full', 'a router ignores the nodes', onlyStranger],
     ['dhcp: proxy', 'a router names itself as next server, but no file', () => ({ ...lease, siaddr: router })],
+    ['dhcp: proxy', "a lease has the farm's netmask", withMask('255.255.255.0')],
     ['dhcp: proxy', 'a router knows only the nodes', ({ node }) => (node === undefined ? undefined : lease)],
     ['dhcp: proxy', "a router names farm's own files", naming(rightFiles)],
     ['dhcp: off', "a router names farm's own files", naming(rightFiles)],
@@ -92,6 +103,12 @@ describe('the findings', () => {
     ['internet: true', () => lease, /^bad .*`dhcp: proxy` in network main, in place of `internet`/],
     ['dhcp: full', () => ({ yiaddr: ipv4('192.168.1.9') }), /^bad .* -> give the farm a switch or VLAN/],
     ['unknown: register, range: 10.0.0.10-10.0.0.20', onlyStranger, /^warn .*farm competes with it/],
+    ['dhcp: proxy', serverAddressFor('n1'), /^bad .*offers n1 the address 10\.0\.0\.2, which is this server's own/],
+    ['dhcp: proxy', serverAddressFor(undefined), /^warn .*offers a new PC the address 10\.0\.0\.2, which is this/],
+    ['dhcp: full', ({ node }) => (node === undefined ? { yiaddr: server } : undefined), /^warn .*this server's own/],
+    ['dhcp: proxy', withMask('255.255.254.0'), /^warn the netmask .* is \/23.* -> .*`address: 10\.0\.0\.2\/23`/],
+    ['dhcp: proxy', withMask('255.255.254.0', '10.0.1.9'), /^bad .*outside .* -> .*`address: 10\.0\.0\.2\/23`/],
+    ['dhcp: proxy', withMask('255.255.255.192'), /^warn the netmask .* is \/26.* -> .* move `range`/],
     ['dhcp: proxy', onlyStranger, /^bad .*gives none to n1/],
     ['dhcp: proxy', ({ client }) => (client === 'system' ? lease : undefined), /^bad .*gives a boot ROM no address/],
     [
@@ -120,10 +137,39 @@ describe('the findings', () => {
     expect(lines[0]).not.toContain('dhcp: full');
   });
 
+  it('name a full pool if only the node gets an address', () => {
+    const [finding] = judge('dhcp: proxy', ({ node }) => (node === undefined ? undefined : lease));
+    expect(finding?.message).toMatch(/pool is full, or it ignores unknown machines/);
+  });
+
   it('doubt every boot after silence, unless a node is up', () => {
     expect(judge('dhcp: proxy', () => undefined)).toMatchObject([{ state: 'warn', mayStopEveryBoot: true }]);
     expect(judge('dhcp: proxy', () => undefined, true).map((each) => each.mayStopEveryBoot)).toEqual([undefined]);
   });
+});
+
+it('asks first as a stuck node, then as one that has never booted, and last as a running one', () => {
+  const nodes = [
+    { name: 'running', stage: 'up' },
+    { name: 'shut-down', stage: 'leaving' },
+    { name: 'new', stage: 'off' },
+    { name: 'stuck', stage: 'dhcp', problem: { cause: 'no-address', reason: '' } },
+  ] as const;
+  expect(askingOrder({ serving: true, nodes })).toEqual(['stuck', 'new', 'shut-down', 'running']);
+});
+
+it.each<Parameters<typeof overdue>[2]>([
+  { kind: 'offered', file: 'undionly.kpxe', hasAddress: false, isIpxe: false },
+  { kind: 'missing', file: 'old.efi' },
+])('doctor does not recommend itself for a node that is stuck after %j', (step) => {
+  const network = 'main: { interface: eth0, address: 10.0.0.2/24, dhcp: proxy }';
+  const farm = parseFarm(
+    `name: lab\nnetworks:\n  ${network}\nnodes:\n  n1: { id: 1, ip: 10.0.0.9, client_id: "01:02" }\n`,
+    '/lab',
+  );
+  const hint = overdue(farm, farm.nodes[0]!, step)?.hint;
+  expect(hint).toMatch(/farm doctor$/);
+  expect(withoutDoctorHint({ check: 'nodes', state: 'warn', message: '', hint }).hint).toMatch(/other findings$/);
 });
 
 describe('the requests', () => {

@@ -1,10 +1,11 @@
 // Judges what a network's other DHCP servers offered: who answered, and what a PC would do with it. Pure.
 import { inNetwork } from '../../../base/addresses.ts';
-import { cidrText, type Network } from '../../config/farm.ts';
+import type { Network } from '../../config/farm.ts';
 import { isOnForeignNetwork, type NicAddresses } from '../address-advice.ts';
 import type { Finding } from '../finding.ts';
 import { bootVerdicts, type ServedNetwork, type Verdict } from './boot-findings.ts';
-import { clientNames, type DhcpProbe, type Offer } from './offers.ts';
+import { serverAddressOffered, wrongNetmask, wrongNetwork } from './lease-findings.ts';
+import { clientNames, type DhcpProbe, type Offer, offersText, serversOf } from './offers.ts';
 
 type Heard = Extract<DhcpProbe, { readonly kind: 'heard' }>;
 
@@ -27,18 +28,24 @@ function verdicts(network: ServedNetwork, probe: Heard, nic: NicAddresses | unde
   // The first node that got an address stands for all. In a farm without nodes, the stranger does.
   const node = probe.nodes.find((name) => leases(probe.offers).some((each) => each.node === name)) ?? probe.nodes[0];
   const offers = probe.offers.filter((offer) => offer.node === node);
+  const clash = serverAddressOffered(network, leases(probe.offers), nic);
+  const clashes = clash === undefined ? [] : [clash];
   if (network.dhcp === 'full') {
-    const found = [...competition(network, probe, offers), ...bootVerdicts(network, offers)];
+    const found = [...competition(network, probe, offers), ...clashes, ...bootVerdicts(network, offers)];
     return found.length > 0 ? found : [{ state: 'ok', message: 'none' }];
   }
   const romLeases = leases(offers).filter(({ client }) => client === 'bios' || client === 'uefi');
-  if (romLeases.length === 0) return [noLease(network, probe, nic)];
-  const outside = leases(offers).filter(({ address }) => address !== undefined && !inNetwork(network.subnet, address));
-  if (outside.length > 0) return [wrongNetwork(network, outside, leases(offers))];
+  if (romLeases.length === 0) return [noLease(network, probe, nic), ...clashes];
+  const outside = wrongNetwork(network, leases(offers));
+  if (outside !== undefined) return [outside, ...clashes];
+  const netmask = wrongNetmask(network, leases(offers));
+  const isOwnAddress = serverAddressOffered(network, romLeases, nic) !== undefined;
   // Further nodes ask only as a BIOS, which is too little to judge a loader by.
   const isFullyAsked = node === probe.nodes[0];
   return [
-    addressSource(network, probe, romLeases),
+    ...(isOwnAddress ? [] : [addressSource(network, probe, romLeases)]),
+    ...clashes,
+    ...(netmask === undefined ? [] : [netmask]),
     ...(isFullyAsked ? [...unansweredRoms(romLeases), ...bootVerdicts(network, offers)] : [unreservedNode(probe)]),
     ...missingSettings(network, leases(offers)),
   ];
@@ -46,18 +53,6 @@ function verdicts(network: ServedNetwork, probe: Heard, nic: NicAddresses | unde
 
 function leases(offers: readonly Offer[]): readonly Offer[] {
   return offers.filter(({ address }) => address !== undefined);
-}
-
-function serversOf(offers: readonly Offer[]): string {
-  return [...new Set(offers.map(({ server }) => server))].join(', ');
-}
-
-/** Describes each server's first offer, as in "10.0.0.1 offers n1 the address 10.0.0.7". */
-function offersText(offers: readonly Offer[]): string {
-  return offers
-    .filter((offer) => offer === offers.find(({ server }) => server === offer.server))
-    .map(({ server, node, address }) => `${server} offers ${node ?? 'a new PC'} the address ${address}`)
-    .join(', and ');
 }
 
 function localServer({ name, link }: Network, { server }: Offer): Verdict {
@@ -144,20 +139,11 @@ function noLease(
   };
 }
 
-function wrongNetwork({ name, subnet }: Network, outside: readonly Offer[], all: readonly Offer[]): Verdict {
-  return {
-    state: 'bad',
-    message: `${offersText(outside)}, which is outside the farm's network ${cidrText(subnet)}, so a PC that takes it cannot boot`,
-    hint:
-      outside.length < all.length
-        ? `find out why ${serversOf(outside)} answers here too; it may be a second router that was plugged in by mistake`
-        : `give \`address\` in network ${name} this server's address and prefix length in that network, and move \`range\` there`,
-  };
-}
-
 function addressSource({ dhcp }: Network, probe: Heard, offers: readonly Offer[]): Verdict {
   const knowsStranger = leases(probe.offers).some(({ node }) => node === undefined);
-  const rest = knowsStranger ? '' : '; it ignores unknown machines, so each new PC must be registered there';
+  const rest = knowsStranger
+    ? ''
+    : '; a new PC gets none: either its pool is full, or it ignores unknown machines, which must be registered there';
   return { state: 'ok', message: `${offersText(offers)}, as \`dhcp: ${dhcp}\` expects${rest}` };
 }
 
@@ -176,7 +162,9 @@ function unreservedNode({ nodes, offers }: Heard): Verdict {
   return {
     state: 'warn',
     message: `no DHCP server gives an address to ${ignored.join(', ')}, which therefore cannot boot`,
-    hint: `register the MAC address of each node on ${serversOf(leases(offers))}; farm node list shows them`,
+    hint:
+      `if the pool of ${serversOf(leases(offers))} is full, make it larger; ` +
+      'otherwise register the MAC address of each node there, which farm node list shows',
   };
 }
 

@@ -19,6 +19,8 @@ export interface Offer extends Pick<ProbeRequest, 'node' | 'client'> {
   readonly server: Ipv4;
   /** Undefined in the offer of a proxy DHCP server. */
   readonly address: Ipv4 | undefined;
+  /** The length of the netmask, if the offer has one. */
+  readonly prefix: number | undefined;
   readonly hasRouter: boolean;
   readonly hasNameServer: boolean;
   readonly boot: BootFileOffer | undefined;
@@ -58,12 +60,17 @@ export function readOffer(packet: DhcpPacket, source: Ipv4, { node, client }: Pr
     client,
     server,
     address: yiaddr === ipv4Any ? undefined : yiaddr,
+    prefix: prefixOf(options.get(option.subnetMask)),
     hasRouter: options.has(option.routers),
     hasNameServer: options.has(option.nameServers),
     boot: isBooting ? bootFileOf(packet, server) : undefined,
     isPxeServer: isBooting && readText(options, option.vendorClass)?.startsWith('PXEClient') === true,
   };
   return offer.address !== undefined || offer.boot !== undefined || offer.isPxeServer ? offer : undefined;
+}
+
+function prefixOf(mask: Buffer | undefined): number | undefined {
+  return mask?.length === 4 ? Math.clz32(~mask.readUInt32BE()) : undefined;
 }
 
 function bootFileOf(packet: DhcpPacket, server: Ipv4): BootFileOffer | undefined {
@@ -75,4 +82,16 @@ function bootFileOf(packet: DhcpPacket, server: Ipv4): BootFileOffer | undefined
   if (packet.siaddr === ipv4Any) return { file, host: named || (parseIpv4(packet.sname) ?? server) };
   const isIgnored = parseIpv4(named) !== undefined && named !== packet.siaddr;
   return { file, host: packet.siaddr, ...(isIgnored ? { ignoredHost: named } : {}) };
+}
+
+export function serversOf(offers: readonly Offer[]): string {
+  return [...new Set(offers.map(({ server }) => server))].join(', ');
+}
+
+/** Describes each server's first offer, as in "10.0.0.1 offers n1 the address 10.0.0.7". */
+export function offersText(offers: readonly Offer[]): string {
+  return offers
+    .filter((offer) => offer === offers.find(({ server }) => server === offer.server))
+    .map(({ server, node, address }) => `${server} offers ${node ?? 'a new PC'} the address ${address}`)
+    .join(', and ');
 }
