@@ -26,6 +26,7 @@ at_router ip address add 192.168.1.1/24 dev lan
 at_router ip link set lan up
 export POOL=--dhcp-range=192.168.1.100,192.168.1.199
 export DNSMASQ='dnsmasq -C /dev/null --no-resolv --user=root --pid-file= --dhcp-leasefile=/run/leases --log-facility=/run/dnsmasq.log'
+# shellcheck disable=SC2086 # the variable has a program and its options
 router() { at_router $DNSMASQ "$@"; }
 terminal() { script -q -e -f -c "$*" /dev/null; }
 mkdir /srv/lab

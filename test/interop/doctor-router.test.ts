@@ -108,11 +108,11 @@ it.concurrent('sends no probe beside a lab of the farm', async () => {
   // A process in another network namespace stands for the lab.
   const screen = await besideRouter(/* sh */ `
     ${farmWith('proxy')}
-    router $POOL --no-ping
+    router "$POOL" --no-ping
     mkdir .lab
     unshare --net sh -c 'sleep 600 & echo $! >/run/lab.pid'
     pid=$(cat /run/lab.pid)
-    printf '{"pid":%s,"start":"%s"}' $pid $(cut -d ' ' -f 22 /proc/$pid/stat) >.lab/pid.json
+    printf '{"pid":%s,"start":"%s"}' "$pid" "$(cut -d ' ' -f 22 "/proc/$pid/stat")" >.lab/pid.json
     farm doctor; cat /run/dnsmasq.log`);
   expect(screen).toContain('run: farm lab shell farm doctor');
   expect(screen).toContain('IP range');

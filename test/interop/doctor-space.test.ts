@@ -7,7 +7,7 @@ const farmOnSmallDisk = /* sh */ `
   truncate -s 16M /run/disk
   mkfs.ext4 -q -m 0 /run/disk
   mount -o loop /run/disk /srv/lab
-  cd /srv/lab
+  cd /srv/lab || exit
   rmdir lost+found
   farm init --dhcp proxy >/dev/null
   mount -t tmpfs -o size=5g none images
