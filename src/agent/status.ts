@@ -7,7 +7,7 @@ import { type Fields, fields, integer, nonNegative, text } from '../base/fields.
 import { isListening } from '../base/network/unix-socket.ts';
 import { enumOf, inner, listOf, objectSchema, optional } from '../base/schema.ts';
 import { flagNames, type NodeFacts } from '../cluster/entry.ts';
-import { maxNodeId } from '../cluster/map/map.ts';
+import { maxNodeId } from '../cluster/map/map-entry.ts';
 import { type MemberTable, memberStates } from '../cluster/members.ts';
 import { nodeId } from '../cluster/messages/job-spec.ts';
 import { readFacts } from '../cluster/messages/server/facts.ts';

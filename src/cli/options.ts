@@ -1,8 +1,7 @@
-// Parsers for the farm directory and for address, number and identifier arguments.
+// Parsers for the farm directory and for address and number arguments.
 import { type Command, InvalidArgumentError, type Option } from 'commander';
 import { type Cidr, type Ipv4, parseCidr, parseIpv4 } from '../base/addresses.ts';
 import { findFarmDirectory } from '../farm/config/directory.ts';
-import { parseClientId, parseRelayId, parseUuid } from '../farm/config/identifiers.ts';
 
 /** Returns the farm's directory: from -C, from FARM_DIR, or the nearest one above the working directory. */
 export function farmDirectory(command: Command): string {
@@ -40,27 +39,6 @@ export function numberArgument(min: number, max: number): (text: string) => numb
       throw new InvalidArgumentError(`Write a whole number from ${min} to ${max}.`);
     return value;
   };
-}
-
-export function uuidArgument(text: string): string {
-  return (
-    parseUuid(text) ?? refuse('Write a GUID such as 4c4c4544-0035-3010-8054-b4c04f4e4431, not of zeros or ones only.')
-  );
-}
-
-export function clientIdArgument(text: string): Buffer {
-  return (
-    parseClientId(text) ??
-    refuse('Write option 61 in hex, two bytes at least, such as 01:52:54:00:12:34:56, or text:NAME.')
-  );
-}
-
-export function relayIdArgument(text: string): Buffer {
-  return parseRelayId(text) ?? refuse('Write 1 to 255 bytes, as text or as hex: followed by hex digits.');
-}
-
-function refuse(hint: string): never {
-  throw new InvalidArgumentError(hint);
 }
 
 /** Adds an option that makes `command` run `action` instead of its own. */

@@ -3,7 +3,7 @@
 // only after it echoes our incarnation.
 import { type Ipv4, ipv4Number } from '../base/addresses.ts';
 import { type Hello, maxHelloPeers } from './hello.ts';
-import { maxNodeId } from './map/map.ts';
+import { maxNodeId } from './map/map-entry.ts';
 
 export const helloIntervalMs = 5000;
 /** A peer expires after this many, unless gossip reports it alive. */

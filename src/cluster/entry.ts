@@ -22,7 +22,7 @@ import {
   optional,
   textMatching,
 } from '../base/schema.ts';
-import { maxNodeId } from './map/map.ts';
+import { maxNodeId } from './map/map-entry.ts';
 
 /** The settings that an administrator can make for a node, as in openMosix's mosctl(1). `expel` sends guests away. */
 export interface AdminFlags {

@@ -2,7 +2,7 @@
 import { FarmError } from '../../base/errors.ts';
 import { noFlags } from '../../cluster/entry.ts';
 import { hoursPattern, maxAwayMinutes } from '../../cluster/formats/openmosix-config.ts';
-import { maxNodeId } from '../../cluster/map/map.ts';
+import { maxNodeId } from '../../cluster/map/map-entry.ts';
 import { maxMfsCacheSeconds } from '../mfs/mount-options.ts';
 import type { Configured } from './persistent-state.ts';
 

@@ -8,7 +8,7 @@ import { integer, text } from '../../base/fields.ts';
 import type { Log } from '../../base/log.ts';
 import { type InferSchema, ifPresent, inner, integerIn, isTrue, objectSchema, optional } from '../../base/schema.ts';
 import { adminFlags, flagsWhere, noFlags } from '../../cluster/entry.ts';
-import { maxNodeId } from '../../cluster/map/map.ts';
+import { maxNodeId } from '../../cluster/map/map-entry.ts';
 
 /**
  * Appended to the start time in seconds, so that incarnations stay unique even if the clock is set back and the file

@@ -11,14 +11,8 @@ import type { NewNode } from '../../farm/edit/node-allocator.ts';
 import { operatingSystem } from '../../farm/machines/boot-tracker.ts';
 import { dryRunOption } from '../dry-run.ts';
 import { fetchStatus } from '../farm-status.ts';
-import {
-  clientIdArgument,
-  collectRepeated,
-  farmDirectory,
-  ipv4Argument,
-  numberArgument,
-  uuidArgument,
-} from '../options.ts';
+import { clientIdArgument, uuidArgument } from '../identifier-arguments.ts';
+import { collectRepeated, farmDirectory, ipv4Argument, numberArgument } from '../options.ts';
 import { printWarnings } from '../print-warnings.ts';
 import { printAdded } from './added-nodes.ts';
 import { printDryRun } from './edit-warnings.ts';

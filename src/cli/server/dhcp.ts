@@ -17,7 +17,8 @@ import { LastNics } from '../../farm/machines/last-nics.ts';
 import { bootPlan, createDhcpCallbacks } from '../../farm/planning.ts';
 import type { DiscoveringFirmware } from '../../protocols/dhcp/discover.ts';
 import { copyLeases, leasesFile } from '../../protocols/dhcp/leases/lease-store.ts';
-import { clientIdArgument, farmDirectory, ipv4Argument, relayIdArgument, uuidArgument } from '../options.ts';
+import { clientIdArgument, relayIdArgument, uuidArgument } from '../identifier-arguments.ts';
+import { farmDirectory, ipv4Argument } from '../options.ts';
 import { report } from '../report.ts';
 import { table } from '../text.ts';
 

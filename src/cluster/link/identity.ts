@@ -1,7 +1,7 @@
 // The TLS PSK identity (RFC 8446 4.2.11), which names both nodes of a connection. It is sent in cleartext.
 import { hmac } from '../../base/secrets.ts';
 import { linkKey } from '../key.ts';
-import { maxNodeId } from '../map/map.ts';
+import { maxNodeId } from '../map/map-entry.ts';
 
 /** The server's pseudo node id. It may open only streams whose purpose is meant for it. */
 export const serverId = 0;

@@ -1,6 +1,9 @@
 // Checks the lines of openmosix.map against each other, by the rules of openMosix's setpe(1) and HOWTO.
 import { type Ipv4, ipv4FromNumber, ipv4Number, isLoopback } from '../../base/addresses.ts';
 
+/** Largest node id: ids have 16 bits in every program of the openMosix family. */
+export const maxNodeId = 65535;
+
 /** Size of openMosix's kernel table. farm has no such limit and only warns. */
 const maxOpenMosixLines = 256;
 

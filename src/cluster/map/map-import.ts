@@ -3,8 +3,9 @@
 
 import { FarmError } from '../../base/errors.ts';
 import { withPlainSpacing } from '../../base/files/plain-spacing.ts';
-import { formatEntries, maxNodeId, parseMap } from './map.ts';
+import { formatEntries, parseMap } from './map.ts';
 import type { MapWarning } from './map-entry.ts';
+import { maxNodeId } from './map-entry.ts';
 
 export interface ImportedMap {
   /** The map as canonical text in openMosix's grammar. */

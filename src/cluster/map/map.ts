@@ -3,13 +3,17 @@
 import { type Ipv4, ipv4Number, parseIpv4 } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
 import { withPlainSpacing } from '../../base/files/plain-spacing.ts';
-import { type MapEntry, type MapProblem, type MapWarning, mapWarnings, relationProblems } from './map-entry.ts';
+import {
+  type MapEntry,
+  type MapProblem,
+  type MapWarning,
+  mapWarnings,
+  maxNodeId,
+  relationProblems,
+} from './map-entry.ts';
 
 /** Places where openMosix looked for its map, newest name first; the first file that exists is the map. */
 export const mapPaths: readonly string[] = ['/etc/openmosix.map', '/etc/mosix.map', '/etc/hpc.map'];
-
-/** Largest node id: ids have 16 bits in every program of the openMosix family. */
-export const maxNodeId = 65535;
 
 /** Enough for 65,535 lines with host names of ordinary length. */
 export const maxMapBytes = 4 * 1024 * 1024;

@@ -4,7 +4,7 @@ import { flag, integer, nonNegative } from '../../base/fields.ts';
 import { enumOf, inner, integerIn, listOf, objectSchema, optional, refined, textUpTo } from '../../base/schema.ts';
 import { moveReasons } from '../balancing/situation.ts';
 import { readJobId } from '../job-id.ts';
-import { maxNodeId } from '../map/map.ts';
+import { maxNodeId } from '../map/map-entry.ts';
 import { defineCall, readNothing } from './envelope.ts';
 import { readJobOffer } from './moves.ts';
 

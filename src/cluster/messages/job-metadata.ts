@@ -2,7 +2,7 @@
 
 import { flag, integer, nonNegative } from '../../base/fields.ts';
 import { enumOf, inner, integerIn, listOf, objectSchema, optional, textUpTo } from '../../base/schema.ts';
-import { maxNodeId } from '../map/map.ts';
+import { maxNodeId } from '../map/map-entry.ts';
 import { nodeId } from './job-spec.ts';
 
 export const readJobOptions = objectSchema({

@@ -4,7 +4,7 @@
 import { flag, integer, malformed, signed, text } from '../../base/fields.ts';
 import { enumOf, inner, integerIn, listOf, objectSchema, optional, refined, textUpTo } from '../../base/schema.ts';
 import { readJobId } from '../job-id.ts';
-import { maxNodeId } from '../map/map.ts';
+import { maxNodeId } from '../map/map-entry.ts';
 
 export const nodeId = integerIn(1, maxNodeId);
 

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import type { Ipv4 } from '../../../src/base/addresses.ts';
 import { systemClock } from '../../../src/base/clock.ts';
 import { silentLog } from '../../../src/base/log.ts';
 import type { HttpRequest } from '../../../src/boot/http/server.ts';
@@ -57,6 +58,7 @@ async function start(sealed = true, trusted?: string) {
     live,
     actions,
     bootTracker,
+    follower: { nodeAt: (client: Ipv4) => live.published.byAddress.get(client) },
     clock: systemClock,
     page: { has: () => false },
     only: [],

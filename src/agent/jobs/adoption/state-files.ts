@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { flag, integer, nonNegative, readJson, text } from '../../../base/fields.ts';
 import { replaceFileUnsynced } from '../../../base/files/replace-file.ts';
 import { enumOf, inner, listOf, objectSchema, optional } from '../../../base/schema.ts';
-import { maxNodeId } from '../../../cluster/map/map.ts';
+import { maxNodeId } from '../../../cluster/map/map-entry.ts';
 import { readGuestIdentity } from '../../../cluster/messages/adoption.ts';
 import { readJobOffer } from '../../../cluster/messages/moves.ts';
 import { maxListedArgs } from '../../../cluster/messages/server/jobs.ts';

@@ -1,7 +1,7 @@
 // Parses the arguments of mosrun and its wrappers, following openMosix's mosrun(1). Pure.
 import { FarmError } from '../../../base/errors.ts';
 import { parseShortOptions } from '../../../base/short-options.ts';
-import { maxNodeId } from '../../../cluster/map/map.ts';
+import { maxNodeId } from '../../../cluster/map/map-entry.ts';
 import { type NamedNode, nodeNamed } from '../../../cluster/map/node-names.ts';
 import type { JobOptions } from '../../../cluster/messages/job-metadata.ts';
 import { wrappers } from '../../../cluster/mosrun-names.ts';

@@ -14,7 +14,7 @@ import {
 } from '../../../base/schema.ts';
 import { instructionFlagsIn } from '../../cpu-features.ts';
 import { factFields } from '../../entry.ts';
-import { maxNodeId } from '../../map/map.ts';
+import { maxNodeId } from '../../map/map-entry.ts';
 import { memberStates } from '../../members.ts';
 import { nodeId } from '../job-spec.ts';
 import { maxLackingDevices, readFacts, readHardware, readLackingDevice } from './facts.ts';
