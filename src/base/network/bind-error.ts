@@ -7,7 +7,7 @@ export interface WantedPort {
   readonly address: Ipv4;
   readonly port: number;
   readonly interface?: string | undefined;
-  /** What to do if another program has the port, for one that can be chosen. */
+  /** The advice for a port that can be chosen, if another program has it. */
   readonly advice?: string | undefined;
 }
 

@@ -1,4 +1,4 @@
-// What to tell the administrator about the server's own address, if it is a lease or is missing. Pure.
+// Advice about the server's own address, if it is a lease or is missing. Pure.
 import { inNetwork } from '../../base/addresses.ts';
 import type { InterfaceAddress } from '../../base/network/interface-addresses.ts';
 import { cidrText, type Network } from '../config/farm.ts';

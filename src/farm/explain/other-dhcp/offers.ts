@@ -28,7 +28,7 @@ export interface Offer extends Pick<ProbeRequest, 'node' | 'client'> {
   readonly isPxeServer: boolean;
 }
 
-/** What the servers of a network offered, or why the probe failed. */
+/** The offers of a network's servers, or the reason why the probe failed. */
 export type DhcpProbe =
   | {
       readonly kind: 'heard';

@@ -5,7 +5,7 @@ import { composeDiscover, probeMark } from '../../../protocols/dhcp/discover.ts'
 import { option } from '../../../protocols/dhcp/options.ts';
 import { broadcastFlag, type DhcpPacket } from '../../../protocols/dhcp/packet.ts';
 
-/** What asks during a boot: one of the two ROMs, then the loader, then the operating system. */
+/** The client that asks during a boot: one of the two ROMs, then the loader, then the operating system. */
 export type ProbeClient = 'bios' | 'uefi' | 'ipxe' | 'system';
 
 export interface ProbeMachine {

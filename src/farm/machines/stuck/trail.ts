@@ -6,7 +6,7 @@
 import type { Ipv4, Mac } from '../../../base/addresses.ts';
 import { isIpxeFile } from '../../../boot/loader-choice.ts';
 
-/** What a node did. `file` is the boot file's name without its directory. */
+/** A step of a node's boot. `file` is the boot file's name without its directory. */
 export type Step =
   /** farm has named a boot file. `hasAddress`: the client has gone on to take a server's offer of an address. */
   | { readonly kind: 'offered'; readonly file: string; readonly isIpxe: boolean; readonly hasAddress: boolean }
