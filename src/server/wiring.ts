@@ -1,6 +1,7 @@
 // Connects the server's state, the features and the web UI to the callbacks that the protocols need. It starts nothing.
 import { ChunkCache } from '../boot/http/chunk-cache.ts';
 import { SendScheduler } from '../boot/http/send-scheduler.ts';
+import { isLoaderFile } from '../boot/loader-choice.ts';
 import { withNextImages } from '../farm/images/outdated-nodes.ts';
 import { FirmwareBoots } from '../farm/machines/firmware-boots.ts';
 import type { FarmStatus } from '../farm/machines/status.ts';
@@ -107,8 +108,10 @@ export class Wiring {
       const address = await follower.bootAddress(client);
       if (address !== undefined) return deliverByAddress(path, address);
       // The client is a stranger at a node's address, so what it fetches is no part of that node's boot.
-      if (isMenuOrLoader(path)) bootTracker.evidence.strayRequest(client, { isServed: false });
-      return isLoaderPath(path) ? files.find(path, client)?.body : undefined;
+      const found = isLoaderPath(path) ? files.find(path, client) : undefined;
+      const loader = found !== undefined && isLoaderFile(found.detail) ? found.detail : undefined;
+      if (isMenuOrLoader(path)) bootTracker.evidence.strayRequest(client, { isServed: false, loader });
+      return found?.body;
     };
     const { routes, isRoutine } = farmRoutes({
       live,

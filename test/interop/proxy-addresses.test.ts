@@ -117,4 +117,6 @@ it("what a stranger downloads at a node's address is not taken for that node's b
   expect((await n1())?.problem).toBeUndefined();
   expect(await room.sh('other', 'for _ in 1 2 3; do curl -s tftp://10.11.0.1/ipxe.efi; done')).toContain('a loader');
   expect(await n1()).toMatchObject({ stage: 'root', problem: { cause: 'address-taken' } });
+  // The PC may be the node with another NIC, which would then still be in its loop.
+  expect((await n1())?.problem?.reason).toContain('loads the loader ipxe.efi again and again');
 });

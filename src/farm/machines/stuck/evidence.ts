@@ -22,6 +22,14 @@ export interface EvidenceOptions extends Pick<StuckBootsOptions, 'live' | 'machi
   readonly noteUnknown: (mac: Mac, address: Ipv4) => void;
 }
 
+interface StrayRequest {
+  /** The node whose menu was requested. */
+  readonly named?: Node | undefined;
+  readonly isServed: boolean;
+  /** The name of the requested file, if that is one of farm's loaders. */
+  readonly loader?: string | undefined;
+}
+
 export class BootEvidence {
   private readonly stuck: StuckBoots;
   private readonly options: EvidenceOptions;
@@ -69,17 +77,17 @@ export class BootEvidence {
   }
 
   /**
-   * Records a request for a menu or a loader from an address that is not the client's in farm.yaml. `named` is the node
-   * whose menu it is. Anybody may look at a menu, so a served request counts only if it can be traced to a node.
+   * Records a request for a menu or a loader from an address that is not the client's in farm.yaml.
+   * Anybody may look at a menu, so a served request counts only if it can be traced to a node.
    */
-  strayRequest(client: Ipv4, { named, isServed }: { readonly named?: Node | undefined; readonly isServed: boolean }) {
+  strayRequest(client: Ipv4, { named, isServed, loader }: StrayRequest) {
     const sender = this.senderOf(client);
     if (sender === undefined) return;
     const { network, mac } = sender;
     const mayBeNamed = named?.network.name === network.name && (mac === undefined || named.mac === undefined);
     const node = sender.node ?? (mayBeNamed && network.dhcp !== 'full' ? named : undefined);
     if (node !== undefined) this.noteForeign(node, client, mac);
-    else if (!isServed) this.noteUnknown(network, client, mac);
+    else if (!isServed) this.noteUnknown(network, client, mac, loader);
   }
 
   /** Records a call of farm's initramfs from an address that is not the client's in farm.yaml. */
@@ -97,12 +105,12 @@ export class BootEvidence {
   }
 
   /** Where farm gives the addresses, it knows the unknown machines by their DHCP requests. */
-  private noteUnknown(network: Network, address: Ipv4, mac: Mac | undefined): void {
+  private noteUnknown(network: Network, address: Ipv4, mac: Mac | undefined, loader?: string): void {
     if (network.dhcp === 'full') return;
     if (mac !== undefined) this.options.noteUnknown(mac, address);
     const owner = this.options.live.published.byAddress.get(address);
     if (owner === undefined) this.stuck.noteUnknownClient(address, mac);
-    else if (mac !== undefined && !this.options.isRunning(owner)) this.stuck.noteAddressUser(owner, mac);
+    else if (mac !== undefined && !this.options.isRunning(owner)) this.stuck.noteAddressUser(owner, mac, loader);
   }
 
   /** Returns what is known of a client; undefined if it is the server itself, or outside the farm's networks. */

@@ -141,11 +141,21 @@ export function foreignAddress(node: Node, { address, mac, server }: ForeignAddr
   };
 }
 
-export function addressTaken(node: Node, stranger: Mac): Problem {
+/** `loader` is the one that the stranger has fetched, and `looping` the one that it fetches again and again. */
+export function addressTaken(
+  farm: Farm,
+  node: Node,
+  stranger: Mac,
+  loader: string | undefined,
+  looping: string | undefined,
+): Problem {
+  const loads = loader === undefined ? '' : `, and loads the loader ${looping ?? loader}`;
+  const repeats = looping === undefined ? '' : ' again and again';
   return {
     cause: 'address-taken',
-    reason: `a PC with the unknown MAC address ${stranger} boots with the node's address, ${node.address}`,
+    reason: `a PC with the unknown MAC address ${stranger} boots with the node's address, ${node.address}${loads}${repeats}`,
     hint:
+      (looping === undefined ? '' : `${loaderLoop(farm, node, looping).hint}. `) +
       `If that is another PC, reserve ${node.address} for ${node.mac ?? node.name} on the DHCP server. ` +
       `If it is ${node.name} with a dock or another NIC, run: ${setMacs(node, [...macsOf(node), stranger])}`,
   };

@@ -20,7 +20,15 @@ import {
   unmatchedMacs,
 } from './problems.ts';
 import { RecentEntries, type SecondMac, type UnknownClient } from './strays.ts';
-import { type ForeignAddress, follow, isOverdue, loopingLoader, type Step, type Trail } from './trail.ts';
+import {
+  type ForeignAddress,
+  follow,
+  followStranger,
+  isOverdue,
+  loopingLoader,
+  type Step,
+  type Trail,
+} from './trail.ts';
 
 /** A PC that has given up sends nothing more, and its administrator needs time to get back to the server. */
 const lifetimeMs = 3_600_000;
@@ -82,9 +90,8 @@ export class StuckBoots {
   }
 
   /** Records that a machine with an unknown MAC address tries to boot with a node's IP address. */
-  noteAddressUser(node: Node, stranger: Mac): void {
-    const now = this.options.clock.now();
-    this.store(node, { since: now, lastSeen: now, stranger });
+  noteAddressUser(node: Node, stranger: Mac, loader?: string): void {
+    this.store(node, followStranger(this.trails.get(node.name), stranger, loader, this.options.clock.now()));
   }
 
   /** Records that a node's initramfs asks for an address, so that its kernel has found the node's NIC. */
@@ -182,7 +189,8 @@ export class StuckBoots {
     const trail = this.trails.get(node.name);
     if (trail === undefined) return undefined;
     const { step, foreign, stranger } = trail;
-    if (stranger !== undefined && !byMac.has(stranger)) return addressTaken(node, stranger);
+    if (stranger !== undefined && !byMac.has(stranger))
+      return addressTaken(farm, node, stranger, Object.keys(trail.downloads ?? {}).at(-1), loopingLoader(trail));
     if (foreign !== undefined && foreign.address !== node.address)
       return foreignAddress(node, foreign, byAddress.get(foreign.address));
     if (step === undefined) return undefined;

@@ -57,7 +57,7 @@ export function follow(before: Trail | undefined, step: Step, now: number): Trai
     return { step, since: now, lastSeen: now };
   const { step: last } = before;
   const pauseMs = now - before.lastSeen;
-  const downloads = pauseMs < loopPauseMs ? before.downloads : undefined;
+  const downloads = pauseMs < loopPauseMs && before.stranger === undefined ? before.downloads : undefined;
   const same = { ...before, downloads, lastSeen: now };
   if (!replaces(step, last, pauseMs)) return same;
   if (step.kind === 'offered' && last?.kind === 'offered' && pauseMs < loopPauseMs)
@@ -68,7 +68,21 @@ export function follow(before: Trail | undefined, step: Step, now: number): Trai
   if (step.kind === 'offered') return { ...next, stranger: undefined };
   // The other steps are requests from the node's own address.
   const isFromRom = step.kind === 'requested' ? last?.kind === 'offered' && !last.isIpxe : before.isFromRom;
-  return { ...next, isFromRom, foreign: undefined };
+  return { ...next, isFromRom, foreign: undefined, stranger: undefined };
+}
+
+/** Returns the trail after a request of a stranger that has the node's address. Its `downloads` are the stranger's. */
+export function followStranger(
+  before: Trail | undefined,
+  stranger: Mac,
+  loader: string | undefined,
+  now: number,
+): Trail {
+  const continues = before?.stranger === stranger && now - before.lastSeen < loopPauseMs;
+  // A request for a menu shows that the loader has got out of any loop.
+  const counts = continues && loader !== undefined ? before.downloads : undefined;
+  const downloads = loader === undefined ? undefined : { ...counts, [loader]: (counts?.[loader] ?? 0) + 1 };
+  return { since: now, lastSeen: now, stranger, downloads };
 }
 
 /** Returns false if a step says less about the boot than the last one, which came `pauseMs` earlier. */
