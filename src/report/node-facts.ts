@@ -11,7 +11,7 @@ import type { TextFilter } from './text-filter.ts';
 
 const concurrency = 64;
 const maxDevices = 300;
-/** Of more warnings than this, the first and the last half are kept. */
+/** The limit on warnings. Beyond it, the first and the last half are kept. */
 const maxWarnings = 200;
 
 /** The facts that are a manufacturer's text, with their headings. */

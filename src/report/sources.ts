@@ -34,7 +34,7 @@ export interface Sources {
   readonly events: readonly BootEvent[];
   readonly images: readonly StoredImage[] | undefined;
   readonly names: FarmNames;
-  /** What could not be read. `why` is not filtered yet. */
+  /** The parts that could not be read. `why` is not filtered yet. */
   readonly failures: readonly { readonly part: string; readonly why: string }[];
 }
 

@@ -61,7 +61,7 @@ export function isTechnicalWord(word: string): boolean {
 }
 
 export interface KnownNames {
-  /** What to write for names from this farm, such as those of nodes. A name that may be shown maps to itself. */
+  /** Replacements for names from this farm, such as those of nodes. A name that may be shown maps to itself. */
   readonly aliases: ReadonlyMap<string, string>;
   /** Lowercase logins and parts of full names. They are removed even if they are technical words too. */
   readonly personal: ReadonlySet<string>;

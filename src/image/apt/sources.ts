@@ -4,7 +4,7 @@ import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { unlessError } from '../../base/errors.ts';
 
-/** One suite of one repository. */
+/** A source entry: one suite of one repository. */
 export interface Source {
   /** Name of the file that has the entry, without its directory. */
   readonly file: string;

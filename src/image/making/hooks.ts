@@ -46,7 +46,7 @@ export const hostFiles: ReadonlySet<string> = new Set(['etc/hostname', 'etc/reso
  */
 const authConfig = 'Dir::Etc::netrc "/etc/apt/auth.conf";\nDir::Etc::netrcparts "/etc/apt/auth.conf.d";\n';
 
-/** What a build takes from the server's apt. */
+/** The settings that a build takes from the server's apt. */
 interface AptSettings {
   readonly mirror: string;
   /** Lines of apt.conf, or none. */

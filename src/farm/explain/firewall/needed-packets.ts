@@ -20,7 +20,7 @@ const tcp = (port: number, isForBoot = false): NeededPort => ({ protocol: 'tcp',
 const udp = (port: number, isForBoot = false): NeededPort => ({ protocol: 'udp', port, isForBoot });
 const both = (port: number): readonly NeededPort[] => [tcp(port), udp(port)];
 
-/** One of the ports from which TFTP sends its data: the first of Linux's ip_local_port_range. */
+/** A sample port for TFTP's data: the first of Linux's ip_local_port_range. */
 export const transferPort = 32768;
 
 export function neededPackets(farm: Farm, network: Network): readonly NeededPacket[] {

@@ -17,7 +17,7 @@ interface Reservation {
   readonly obstacle?: string | undefined;
 }
 
-/** One of the router's DHCP servers. */
+/** A DHCP server of the router. */
 interface Service {
   readonly isEnabled: boolean;
   readonly reservations: readonly Reservation[];

@@ -76,7 +76,7 @@ function importAligned(text: string, source: string): Imported {
   const nameColumn = columnsOf(rows[0]?.cells ?? []).indexOf('name');
   const shortened: string[] = [];
   for (const { line, cells } of rows) {
-    // It does no harm if only the domain is cut off.
+    // A name is still usable if only its domain is cut off.
     if (!/^[^.]*(?:\.{3}|…)$/.test(cells[nameColumn] ?? '')) continue;
     shortened.push(`${source}:${line}: the shortened name ${cells[nameColumn]}; Export-Csv saves whole names`);
     cells[nameColumn] = '';
