@@ -5,8 +5,9 @@ import type { Log } from '../../base/log.ts';
 import type { LayeredTree } from '../../tree/private/layered-tree.ts';
 import type { PrivateStore } from '../../tree/private/private-store.ts';
 import { isAtOrBelow, type Root } from '../../tree/private/root.ts';
-import { dropCopies, forgetChanges, keepMore, keptPaths } from '../../tree/updates/boot.ts';
+import { dropCopies } from '../../tree/updates/boot.ts';
 import type { TreeConflict } from '../../tree/updates/conflicts.ts';
+import { forgetChanges, keepMore, keptPaths } from '../../tree/updates/forget.ts';
 import type { Node } from '../config/farm.ts';
 import { isManaged } from '../managed/managed-files.ts';
 

@@ -1,63 +1,11 @@
-// Prepares a private tree for a boot: forgets the node's changes if its profile says so, and removes the copies that
-// would hide an update although the node has not changed them.
+// Removes the copies that would hide an update although the node has not changed them.
 import type { Steps } from '../../base/steps.ts';
-import { type Edit, isInPlace } from '../private/edits.ts';
+import { isInPlace } from '../private/edits.ts';
 import type { PrivateStore } from '../private/private-store.ts';
-import { isAtOrBelow, objectOf, type Root, realPath } from '../private/root.ts';
 import { compareWithBase } from './conflicts.ts';
 import type { Divergence } from './divergence.ts';
-import { changeTree, changeTreeIf, type Draft } from './draft.ts';
-import { type Fate, isDiscardedPath, restore } from './restore.ts';
-
-/** Returns where `paths` are in a root: each one, and what it points to if it is a symlink. */
-export function keptPaths(root: Root, paths: readonly string[]): readonly string[] {
-  return [...new Set(paths.flatMap((path) => [realPath(root, path), realPath(root, path, true)]))];
-}
-
-/**
- * Forgets all changes outside `except`; with undefined, the node forgets nothing. Only what the node wrote after a boot
- * that forgot it too is deleted. Anything older is discarded, and the result says where to.
- */
-export async function forgetChanges(
-  store: PrivateStore,
-  except: readonly string[] | undefined,
-  nowMs: number,
-): Promise<string | undefined> {
-  if (except === undefined && store.root.state.start?.keeps === undefined) return undefined;
-  return changeTree(store, nowMs, function* (draft) {
-    const { start } = draft.state;
-    const keeps = except && keptPaths(draft, except);
-    if (start !== undefined) draft.state.start = { ...start, keeps };
-    return keeps && (yield* restore(draft, (edit) => forgottenFate(draft, edit, keeps, start?.keeps))).keptIn;
-  });
-}
-
-/** Records that the profile now keeps more than at the node's boot, so that the next boot does not delete that. */
-export async function keepMore(store: PrivateStore, except: readonly string[] | undefined): Promise<void> {
-  const before = store.root.state.start?.keeps;
-  if (before === undefined) return;
-  const keeps = except && [...new Set([...before, ...keptPaths(store.root, except)])];
-  if (keeps?.length === before.length) return;
-  await store.exclusively(async () => {
-    const { start, ids } = store.root.state;
-    if (start !== undefined) await store.commit([{ start: { ...start, keeps, next: ids.unused } }]);
-  });
-  await store.stable();
-}
-
-function forgottenFate(
-  root: Root,
-  edit: Edit,
-  keeps: readonly string[],
-  keptBefore: readonly string[] | undefined,
-): Fate {
-  const { path, id } = edit;
-  if (isDiscardedPath(path) || keeps.some((top) => isAtOrBelow(path, top))) return 'skip';
-  const leadsToKept = id !== undefined && keeps.some((top) => isAtOrBelow(top, path));
-  if (leadsToKept && !isInPlace(edit) && objectOf(root, id)?.kind === 'directory') return 'open';
-  const wasKept = keptBefore?.some((top) => isAtOrBelow(path, top) || isAtOrBelow(top, path)) ?? true;
-  return wasKept ? 'discard' : 'delete';
-}
+import { changeTreeIf, type Draft } from './draft.ts';
+import { restore } from './restore.ts';
 
 /** A running node could have such a copy open, so this is for boots only. */
 export async function dropCopies(store: PrivateStore, nowMs: number): Promise<void> {

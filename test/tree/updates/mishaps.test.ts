@@ -3,8 +3,8 @@ import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { graft, type OverlayFile } from '../../../src/tree/graft.ts';
-import { forgetChanges } from '../../../src/tree/updates/boot.ts';
 import { Draft } from '../../../src/tree/updates/draft.ts';
+import { forgetChanges } from '../../../src/tree/updates/forget.ts';
 import { restore } from '../../../src/tree/updates/restore.ts';
 import { imageOf, type Layout, TestNode } from './node.ts';
 

@@ -11,8 +11,9 @@ import { LayeredTree } from '../../../src/tree/private/layered-tree.ts';
 import { PrivateStore } from '../../../src/tree/private/private-store.ts';
 import { readPrivateOver } from '../../../src/tree/private/read-private.ts';
 import { type AttributeChange, type ObjectId, TreeError } from '../../../src/tree/tree.ts';
-import { dropCopies, forgetChanges } from '../../../src/tree/updates/boot.ts';
+import { dropCopies } from '../../../src/tree/updates/boot.ts';
 import { compareWithBase } from '../../../src/tree/updates/conflicts.ts';
+import { forgetChanges } from '../../../src/tree/updates/forget.ts';
 import { type ConflictChoice, keepConflicts, revertConflicts, revertPaths } from '../../../src/tree/updates/revert.ts';
 import { client, temporaryDirectory, testDisk } from '../fixtures.ts';
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { Journal } from '../../../src/base/journal/journal.ts';
 import { graft, type OverlayFile } from '../../../src/tree/graft.ts';
-import { keepMore } from '../../../src/tree/updates/boot.ts';
+import { keepMore } from '../../../src/tree/updates/forget.ts';
 import { revertPaths } from '../../../src/tree/updates/revert.ts';
 import { imageOf, type Layout, TestNode } from './node.ts';
 
