@@ -88,21 +88,31 @@ export function isAtOrBelow(path: string, top: string): boolean {
 
 /** Resolves the symlinks among a path's directories, and with `followsLast` its last name. It need not exist. */
 export function realPath(root: Root, path: string, followsLast = false): string {
+  return resolvePath(root, path, followsLast).resolved;
+}
+
+/** Like `realPath`, and also returns the real paths of the symlinks that it has followed. */
+export function resolvePath(
+  root: Root,
+  path: string,
+  followsLast: boolean,
+): { readonly resolved: string; readonly links: readonly string[] } {
   const left = [...partsOf(path)].reverse();
+  const links: string[] = [];
   let resolved = '';
-  for (let name = left.pop(), links = 0; name !== undefined; name = left.pop()) {
+  for (let name = left.pop(); name !== undefined; name = left.pop()) {
     const next = name === '..' ? resolved.slice(0, Math.max(0, resolved.lastIndexOf('/'))) : `${resolved}/${name}`;
     const id = left.length > 0 || followsLast ? idAt(root, next) : undefined;
-    const target = id === undefined || links === symlinkLimit ? undefined : objectOf(root, id)?.target;
+    const target = id === undefined || links.length === symlinkLimit ? undefined : objectOf(root, id)?.target;
     if (target === undefined) {
       resolved = next;
       continue;
     }
-    links += 1;
+    links.push(next);
     left.push(...[...partsOf(target)].reverse());
     if (target.startsWith('/')) resolved = '';
   }
-  return resolved;
+  return { resolved, links };
 }
 
 /** Returns the data of a regular file; undefined for other objects. */

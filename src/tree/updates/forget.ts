@@ -1,13 +1,14 @@
 // Forgets a node's changes at its boot, if its profile says so.
 import { type Edit, isInPlace } from '../private/edits.ts';
 import type { PrivateStore } from '../private/private-store.ts';
-import { isAtOrBelow, objectOf, type Root, realPath } from '../private/root.ts';
+import { isAtOrBelow, objectOf, type Root, resolvePath } from '../private/root.ts';
 import { changeTree } from './draft.ts';
 import { type Fate, isDiscardedPath, restore } from './restore.ts';
 
-/** Returns where `paths` are in a root: each one, and what it points to if it is a symlink. */
+/** Returns where `paths` are in a root, and the symlinks without which they would no longer lead there. */
 export function keptPaths(root: Root, paths: readonly string[]): readonly string[] {
-  return [...new Set(paths.flatMap((path) => [realPath(root, path), realPath(root, path, true)]))];
+  const found = paths.map((path) => resolvePath(root, path, true));
+  return [...new Set(found.flatMap(({ resolved, links }) => [...links, resolved]))];
 }
 
 /**

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { Journal } from '../../../src/base/journal/journal.ts';
 import { graft, type OverlayFile } from '../../../src/tree/graft.ts';
+import { realPath } from '../../../src/tree/private/root.ts';
 import { keepMore } from '../../../src/tree/updates/forget.ts';
 import { revertPaths } from '../../../src/tree/updates/revert.ts';
 import { imageOf, type Layout, TestNode } from './node.ts';
@@ -316,6 +317,21 @@ describe('forgetting', () => {
       expect(await node.text(`${await node.boot(undefined, [])}/etc/motd`)).toBe('meant to stay');
     },
   );
+
+  it.each([
+    ['a link', { '/srv/wiki': 'wiki-2' }],
+    ['a link to a link', { '/srv/wiki': '/srv/current', '/srv/current': 'wiki-2' }],
+    ['a link in a directory of its own', { '/srv/wiki': 'links/wiki', '/srv/links/wiki': '../wiki-2' }],
+  ])('keeps a path to which the node has made %s, and nothing beside it', async (_, links) => {
+    node = await TestNode.booted({ '/srv': {} });
+    for (const path of ['/srv/wiki-2', '/srv/wiki-2/data', '/srv/links']) await node.mkdir(path);
+    await node.write('/srv/wiki-2/data/pages', 'one year');
+    await node.write('/srv/wiki-2/cache', 'not kept');
+    for (const [path, target] of Object.entries(links)) await node.symlink(path, target);
+    for (let boots = 0; boots < 3; boots++) await node.boot(undefined, ['/srv/wiki/data']);
+    expect(await node.text(realPath(node.store.root, '/srv/wiki/data/pages'))).toBe('one year');
+    expect(node.has('/srv/wiki-2/cache')).toBe(false);
+  });
 
   it('a clean node sets nothing aside', async () => {
     node = await TestNode.booted(layout);
