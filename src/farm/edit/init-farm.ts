@@ -70,6 +70,9 @@ export function assignedAddresses({ addresses }: LocalInterface): readonly Cidr[
 
 export const defaultImage = 'debian-13';
 
+/** The PCs of a classroom are meant to be alike, so a new farm with this image lets them forget. */
+const classroomImage = 'classroom';
+
 /** Throws `farm.exists` if there is a farm in the directory, and `disk.missing` if there may be one. */
 export function assertNoFarm(directory: string): void {
   const path = resolve(directory);
@@ -94,6 +97,10 @@ export function initFarm(directory: string, options: InitOptions, local: readonl
   const range = options.range ?? defaultRange(address, options, proposals);
   const name = options.name ?? farmName(path, proposals);
   const { domain = 'farm.lan', image = defaultImage, autoShim = false } = options;
+  if (image === classroomImage)
+    proposals.push(
+      "forget true: each boot undoes what was changed on a PC, but keeps users' homes; to set up single PCs by hand, remove that line from farm.yaml",
+    );
   const loginKey = newLoginKey();
   const plain = configText({
     name,
@@ -311,6 +318,12 @@ function suggestedRouter(address: Cidr): Ipv4 {
   return first === address.address ? ipv4FromNumber(ipv4Number(broadcastAddress(address)) - 1) : first;
 }
 
+const forgetLines = `\
+    # Each boot starts from a clean image, and deletes what was changed on the PC. Users' homes are kept, as they are shared.
+    # Remove this line if you set up single PCs by hand (farm docs images/private-trees#nodes-that-forget).
+    forget: true
+`;
+
 function configText(values: {
   name: string;
   domain: string;
@@ -355,6 +368,7 @@ profiles:
     image: ${yamlScalarText(values.image)}
     # Shared by all nodes, so that users have their files everywhere.
     shared: [/home]
+${values.image === classroomImage ? forgetLines : ''}\
     # CPU-bound programs migrate automatically, and leave a PC when a local user becomes active.
     openmosix: { adopt: users, people_first: true }
     # kernel_args: [quiet]

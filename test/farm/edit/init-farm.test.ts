@@ -1,5 +1,5 @@
-// Tests the errors of `farm init` for options that make no valid farm.
-import { existsSync } from 'node:fs';
+// Tests what `farm init` makes of its options.
+import { existsSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -19,4 +19,15 @@ it.each([
     }),
   );
   expect(existsSync(directory)).toBe(false);
+});
+
+it.each([
+  ['classroom', { except: [] }],
+  ['debian-13', undefined],
+])('only the nodes of a classroom forget, and init says so: %s', (image, forget) => {
+  const directory = mkdtempSync(join(tmpdir(), 'farm-init-'));
+  const { farm, proposals } = initFarm(directory, { interface: 'eth1', address: '10.11.0.1/24', image }, []);
+  expect(farm.profiles[0]?.forget).toEqual(forget);
+  expect(farm.profiles[0]?.shared.map(({ path }) => path)).toEqual(['/home']);
+  expect(proposals.some((line) => line.startsWith('forget true: '))).toBe(forget !== undefined);
 });
