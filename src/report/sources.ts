@@ -1,5 +1,6 @@
 // Reads what a report needs from the farm's directory and its server. Each source may fail by itself: the report is
 // wanted most when something is broken.
+
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseDocument } from 'yaml';
@@ -8,6 +9,7 @@ import { errorMessage, unlessError } from '../base/errors.ts';
 import { readInput } from '../base/files/read-input.ts';
 import { withYamlSpacing } from '../base/yaml/spacing.ts';
 import { plainValue } from '../base/yaml/value.ts';
+import { isPersonUid } from '../cluster/user-ids.ts';
 import { loadFarm } from '../farm/config/config.ts';
 import { configFile, sharedDirectory } from '../farm/config/directory.ts';
 import type { Farm } from '../farm/config/farm.ts';
@@ -22,7 +24,6 @@ import { isRecord } from './config-text.ts';
 import type { FarmNames } from './known-names.ts';
 
 const serverTimeoutMs = 5000;
-const firstUserId = 1000;
 
 export interface Sources {
   /** Undefined if farm.yaml is invalid. */
@@ -117,6 +118,6 @@ function usersOfServer(): readonly { readonly login: string; readonly fullName: 
   const passwd = unlessError(['ENOENT', 'EACCES'], () => readFileSync('/etc/passwd', 'utf8')) ?? '';
   return passwd.split('\n').flatMap((line) => {
     const [login = '', , uid, , fullName = ''] = line.split(':');
-    return Number(uid) >= firstUserId ? [{ login, fullName }] : [];
+    return isPersonUid(Number(uid)) ? [{ login, fullName }] : [];
   });
 }

@@ -1,11 +1,11 @@
 // Finds logged-in users by console ownership (login(1)) and logind's directories in /run/user.
+
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { unlessError } from '../../base/errors.ts';
 import { maxReportedUsers } from '../../cluster/messages/server/report.ts';
+import { isPersonUid } from '../../cluster/user-ids.ts';
 
 const consoles = ['tty1', 'tty2', 'tty3', 'tty4', 'tty5', 'tty6', 'tty7', 'ttyS0'];
-/** The range of regular users in login.defs(5). */
-const [minUserUid, maxUserUid] = [1000, 60_000];
 
 /** Returns the uids in ascending order. */
 export function loggedInUids(devices = '/dev', sessions = '/run/user'): readonly number[] {
@@ -38,7 +38,7 @@ function sessionOwners(sessions: string): readonly number[] {
 
 function regularUsers(uids: readonly number[]): readonly number[] {
   return [...new Set(uids)]
-    .filter((uid) => Number.isInteger(uid) && uid >= minUserUid && uid <= maxUserUid)
+    .filter(isPersonUid)
     .sort((one, other) => one - other)
     .slice(0, maxReportedUsers);
 }

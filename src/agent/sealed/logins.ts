@@ -1,16 +1,13 @@
 // Asks the server who is logged in on a node. A node's own word never counts.
+
 import { FarmError } from '../../base/errors.ts';
 import { readJson } from '../../base/fields.ts';
 import { type Login, loginsPath, obeysTrustParameter, readLogins } from '../../cluster/messages/server/peers.ts';
+import { isUserId } from '../../cluster/user-ids.ts';
 import type { FetchFromServer } from './server-client.ts';
 
 /** A login or logout takes up to this long to count. A shorter time costs the server more requests. */
 export const loginsCacheMs = 2000;
-
-/** Returns true for root, system accounts and `nobody`. */
-export function isSystemUid(uid: number): boolean {
-  return uid < 1000 || (uid > 60_000 && uid < 65_536);
-}
 
 interface CachedLogins {
   /** Infinite while the request is pending. */
@@ -30,7 +27,7 @@ export class Logins {
 
   /** Throws `FarmError` `sealed.login` unless the user is logged in on the node, or `sealed.server`. */
   async require(node: number, uid: number): Promise<Login> {
-    const login = isSystemUid(uid) ? undefined : (await this.on(node)).find((each) => each.uid === uid);
+    const login = isUserId(uid) ? (await this.on(node)).find((each) => each.uid === uid) : undefined;
     if (login !== undefined) return login;
     throw new FarmError(
       'sealed.login',

@@ -1,10 +1,12 @@
 // The policy for trusting peers, open or sealed. The agent chooses it once, and its parts consult it.
 // See docs/jobs/sealed.md.
+
 import { mfsHandleKey, type PairKeys } from '../../cluster/key.ts';
 import type { LinkGuard } from '../../cluster/link/link.ts';
 import type { MigrationBlocker } from '../../cluster/messages/jobs.ts';
+import { isUserId } from '../../cluster/user-ids.ts';
 import { linkGuard } from './link-guard.ts';
-import { isSystemUid, type Logins } from './logins.ts';
+import type { Logins } from './logins.ts';
 import type { PairKeyCache } from './pair-key-cache.ts';
 
 export interface PeerTrust {
@@ -69,7 +71,7 @@ export function sealedTrust(keys: PairKeyCache, logins: Logins): PeerTrust {
     requireUser: (node, uid) => logins.require(node, uid),
     // A host can make any system call with the rights of its guest.
     blockersOf({ name, pid, uids }) {
-      if (!uids.some(isSystemUid)) return [];
+      if (uids.every(isUserId)) return [];
       const message = `${name} (${pid}) belongs to root or a system user, whose processes stay at home in a sealed farm`;
       return [{ code: 'sealed', message, remedy: 'run it as a user of farm.yaml' }];
     },

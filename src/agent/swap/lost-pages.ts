@@ -1,5 +1,6 @@
 // Tells users that a swap area is lost. Linux kills a program with SIGBUS when it touches a lost page, which may be
 // before the agent sees the loss or days later. So the users of all programs that had pages in swap are told at once.
+import { isPersonUid } from '../../cluster/user-ids.ts';
 import type { Notice } from '../jobs/notices/kill-notices.ts';
 import { numbersIn, readTextOrEmpty } from '../jobs/proc/processes.ts';
 import { type Area, isLost } from './rules.ts';
@@ -12,8 +13,6 @@ export interface SwappedProcess {
 }
 
 const maxNamedPrograms = 10;
-/** The accounts of people, as in Debian Policy 9.2.2. Nobody would read the notices of a service. */
-const [firstUserId, nobodyId] = [1000, 65_534];
 
 /** Returns the processes that have pages in any swap: proc_pid_status(5). */
 export function findSwappedProcesses(proc = '/proc'): readonly SwappedProcess[] {
@@ -56,9 +55,8 @@ function usedBytes(areas: readonly (Area | undefined)[]): number {
 function noticesFor(processes: readonly SwappedProcess[]): readonly Notice[] {
   const all = [...new Map(processes.map((each) => [each.pid, each])).values()];
   all.sort((a, b) => b.swappedKib - a.swappedKib);
-  const users = new Set(
-    all.map(({ uid }) => uid).filter((uid) => uid === 0 || (uid >= firstUserId && uid !== nobodyId)),
-  );
+  // Nobody would read the notices of a service.
+  const users = new Set(all.map(({ uid }) => uid).filter((uid) => uid === 0 || isPersonUid(uid)));
   return [...users].map((uid) => {
     const names = all.filter((each) => each.uid === uid).map(({ command, pid }) => `${command} (${pid})`);
     const rest = names.length > maxNamedPrograms ? `, and ${names.length - maxNamedPrograms} more` : '';

@@ -1,9 +1,9 @@
 // Collects the names and ids of present and former users and groups, of images, and of orphaned and archived homes.
 
+import { firstId, isReservedId, reservedIds } from '../../cluster/user-ids.ts';
 import type { Farm } from '../config/farm.ts';
 import type { Group, UserAccount } from '../config/users/accounts.ts';
 import { withAccounts } from '../config/users/server-account-files.ts';
-import { firstId } from '../config/users/user-ids.ts';
 import { GivenIds } from '../edit/history/given-ids.ts';
 import { imageAccounts } from '../published/file-owners.ts';
 import { archivedEntries } from './archive.ts';
@@ -42,8 +42,8 @@ export function takenAccounts(written: Farm): TakenAccounts {
   const own = new Set(written.users.flatMap(({ name, uid, gid }) => (uid === gid ? [name] : [])));
   const numbers = [
     ...farm.users.map(({ uid }) => uid),
-    ...[...holders.keys()].filter((uid) => uid <= 60_000),
-    ...[...ofImages, ...left, ...archived].map(([, id]) => id).filter((id) => id <= 60_000 || id > 65_535),
+    ...[...holders.keys()].filter((uid) => uid < reservedIds.first),
+    ...[...ofImages, ...left, ...archived].map(([, id]) => id).filter((id) => !isReservedId(id)),
   ];
   return {
     users: farm.users,
@@ -65,7 +65,7 @@ export function nextUid(highest: number, taken: ReadonlySet<number>, range: Take
   let uid = highest + 1;
   for (;;) {
     if (range !== undefined && uid >= range.first && uid <= range.last) uid = range.last + 1;
-    else if (uid > 60_000 && uid < 65_536) uid = 65_536;
+    else if (isReservedId(uid)) uid = reservedIds.last + 1;
     else if (taken.has(uid)) uid++;
     else return uid;
   }

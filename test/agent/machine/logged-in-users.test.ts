@@ -13,6 +13,16 @@ test('users with a session count, except root, display managers and `nobody`', (
   expect(loggedInUids(sessions, join(sessions, 'absent'))).toEqual([]);
 });
 
+test('people with high uids count, as farm.yaml, LDAP and Active Directory give them, but not dynamic services', () => {
+  const sessions = mkdtempSync(join(tmpdir(), 'farm-people-'));
+  onTestFinished(() => rmSync(sessions, { recursive: true }));
+  const people = [60_001, 65_536, 100_000, 1_873_201_105, 3_000_000_000];
+  const others = [60_578, 61_184, 65_519, 65_535, 4_294_967_294];
+  for (const uid of [...people, ...others]) mkdirSync(join(sessions, String(uid)));
+  expect(loggedInUids(sessions, sessions)).toEqual(people);
+  expect(seatedUids(sessions, sessions, join(sessions, 'absent'))).toEqual(people);
+});
+
 test('a user who came only by ssh is not seated, also while her session opens or closes', () => {
   const run = mkdtempSync(join(tmpdir(), 'farm-people-'));
   onTestFinished(() => rmSync(run, { recursive: true }));

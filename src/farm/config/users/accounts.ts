@@ -1,10 +1,10 @@
 // Validates `users:` and `groups:` in farm.yaml. See docs/decisions/overlays.md.
 import * as z from 'zod';
 import { didYouMean, type ValidationIssue } from '../../../base/validation-errors.ts';
+import { firstId, isReservedId, lastId } from '../../../cluster/user-ids.ts';
 import { parseSize } from '../quantities.ts';
 import { publicKeyProblem } from '../ssh-keys.ts';
 import type { AccountStatus } from './account-status.ts';
-import { firstId, isReservedId, lastId } from './user-ids.ts';
 
 /** The `users_from_server` setting: which server accounts are copied to nodes. */
 export interface ServerUsers {

@@ -1,11 +1,11 @@
 // Selects the accounts for `users_from_server` from passwd(5), group(5) and shadow(5).
 import * as z from 'zod';
 import { FarmError } from '../../../base/errors.ts';
+import { firstId, isReservedId, lastId } from '../../../cluster/user-ids.ts';
 import type { Farm } from '../farm.ts';
 import { shadowFields, shadowStatus } from './account-status.ts';
 import type { ServerUsers } from './accounts.ts';
 import { accountNameSchema, type Group, pathSchema, type UserAccount } from './accounts.ts';
-import { firstId, isReservedId, lastId } from './user-ids.ts';
 
 const range = z.string({ error: 'expected numbers of users such as 1000-59999' }).transform((text, context) => {
   const [, first = '', last = ''] = /^(\d{1,10})-(\d{1,10})$/.exec(text) ?? [];

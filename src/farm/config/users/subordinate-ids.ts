@@ -2,7 +2,7 @@
 //
 // The ranges lie above all ids that farm.yaml may give, and so above those that useradd(8), systemd and SSSD give by
 // default.
-import { firstId, lastId } from './user-ids.ts';
+import { firstId, lastId } from '../../../cluster/user-ids.ts';
 
 const idsPerRange = 65_536;
 

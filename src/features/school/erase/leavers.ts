@@ -1,8 +1,8 @@
 // Chooses the leavers and removed users whom farm user erase deletes.
 import { FarmError } from '../../../base/errors.ts';
 import { printable } from '../../../base/printable.ts';
+import { firstId, isReservedId } from '../../../cluster/user-ids.ts';
 import type { Farm } from '../../../farm/config/farm.ts';
-import { firstId, isReservedId } from '../../../farm/config/users/user-ids.ts';
 import { readErasures } from '../../../farm/edit/history/erasures.ts';
 import { takenAccounts } from '../../../farm/users/taken-accounts.ts';
 import { isServerAccount, type OtherAccounts, otherAccounts, requireAccountDisks } from './other-accounts.ts';

@@ -1,4 +1,5 @@
 // The result that the readers of all list formats return, and how they read a field.
+import { firstId, isReservedId } from '../../../cluster/user-ids.ts';
 import { isUsableHash } from '../../../farm/users/passwords.ts';
 import type { Person, Secret } from '../../../farm/users/person.ts';
 import type { SchoolRecord } from '../classes.ts';
@@ -42,7 +43,7 @@ export function filled(text: string | undefined): string | undefined {
 /** Returns true for ids reserved for system accounts, systemd and `nobody`. */
 export function isSystemId(text: string): boolean {
   const id = /^\d{1,10}$/.test(text) ? Number(text) : Number.NaN;
-  return id < 1000 || (id > 60_000 && id < 65_536);
+  return id < firstId || isReservedId(id);
 }
 
 /** Parses a crypt(5) hash. If nodes cannot use it, adds a note prefixed with `who` and returns undefined. */
