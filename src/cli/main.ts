@@ -67,7 +67,10 @@ try {
   for (const directory of editedFarms) await (await import('./rejected-edit.ts')).warnIfRejected(directory);
   await reportConflicts?.();
 } catch (error) {
-  process.stderr.write(asJson && !(error instanceof CommanderError) ? failureJson(error) : failureText(error));
+  if (!(error instanceof CommanderError)) {
+    const { printableLines } = await import('../base/printable.ts');
+    process.stderr.write(asJson ? failureJson(error) : printableLines(failureText(error)));
+  }
   if (!asJson && error instanceof FarmError && error.code !== 'farm.missing') {
     const { directoryNote } = await import('./directory-note.ts');
     process.stderr.write(directoryNote(error.hint ?? '', namedDirectory, process.stderr.isTTY));

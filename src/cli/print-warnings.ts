@@ -1,8 +1,9 @@
 // Prints findings as a command's warnings.
+import { printableLines } from '../base/printable.ts';
 import type { Finding } from '../farm/explain/finding.ts';
 
 export function printWarnings(findings: readonly Pick<Finding, 'message' | 'hint'>[]): void {
-  for (const { message, hint } of findings) process.stderr.write(`warning: ${message}\n  ${hint}\n`);
+  for (const { message, hint } of findings) process.stderr.write(printableLines(`warning: ${message}\n  ${hint}\n`));
 }
 
 /** The drivers of servers' usual NICs that never work without firmware. Of the others, only a node can tell. */

@@ -1,4 +1,5 @@
 // Prints the result of a command: as JSON with --json, otherwise as text.
+import { printableLines } from '../base/printable.ts';
 
 export interface JsonOption {
   readonly json?: boolean | undefined;
@@ -11,5 +12,5 @@ type Printer<T> = (result: T) => void;
 
 export function report<T>({ json }: JsonOption, result: T, asText: Formatter<T> | Printer<T>): void {
   const text = json === true ? `${JSON.stringify(result, undefined, 2)}\n` : asText(result);
-  if (text) process.stdout.write(text);
+  if (text) process.stdout.write(json === true ? text : printableLines(text));
 }

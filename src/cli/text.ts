@@ -1,4 +1,5 @@
 // Output formatting shared by commands: tables, sizes, durations and untrusted names.
+import { printableLines } from '../base/printable.ts';
 import type { OverlayProblem } from '../farm/published/farm-overlay.ts';
 
 /** Formats rows as aligned columns, two spaces apart. */
@@ -9,7 +10,7 @@ export function table(rows: readonly (readonly string[])[]): string {
   return rows
     .map((row) =>
       row
-        .map((cell, column) => cell.padEnd(widths[column] ?? 0))
+        .map((cell, column) => printableLines(cell).padEnd(widths[column] ?? 0))
         .join('  ')
         .trimEnd()
         .concat('\n'),
@@ -46,5 +47,5 @@ export function decodedPath(path: string): string {
 
 /** Formats an overlay error, the fallback that nodes get, and the hint. */
 export function formatOverlayError({ error, hint, kept }: OverlayProblem): string {
-  return `  ${error}\n    nodes get ${kept}${hint === undefined ? '' : `; ${hint}`}\n`;
+  return printableLines(`  ${error}\n    nodes get ${kept}${hint === undefined ? '' : `; ${hint}`}\n`);
 }

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import type { FindingJson } from '../../src/farm/explain/finding.ts';
 import { command } from '../support/farm-under-test.ts';
 import { makeImage } from '../support/made-image.ts';
@@ -45,6 +45,17 @@ beforeAll(async () => {
 afterAll(() => {
   spawnSync('ip', ['netns', 'delete', space]);
   rmSync(directory, { recursive: true });
+});
+
+it('prints the name of a refused overlay file as text', () => {
+  configure('', 'nodes: { n1: { id: 1, mac: "52:54:00:00:00:01", address: 10.11.0.10 } }');
+  const file = join(directory, 'overlays/root/a\u001b[2J\u009bb\nok  forged.hbs');
+  writeFileSync(file, '\u001b]0;title\u0007{{broken');
+  onTestFinished(() => rmSync(file));
+  const outputs = ['doctor', 'render'].map((name) => farm(name)).map(({ stdout, stderr }) => stdout + stderr);
+  expect(outputs[0]).toContain('overlays/root/a?[2J?b?ok  forged.hbs');
+  expect(outputs[1]).toContain('overlays/root/a?[2J?b');
+  for (const output of outputs) expect(output).not.toMatch(/[^\P{Cc}\n]/u);
 });
 
 const room = 'room: { via: main, address: 10.12.0.0/24, router: 10.12.0.1 }';

@@ -1,6 +1,8 @@
 // farm status --watch: redraws the table until q is pressed; without a terminal, prints a line for each change.
+
 import { errorMessage } from '../../base/errors.ts';
 import { openFullScreen } from '../../base/full-screen.ts';
+import { printableLines } from '../../base/printable.ts';
 import type { FarmStatus } from '../../farm/machines/status.ts';
 import { changeText, statusChanges } from '../../farm/machines/status-changes.ts';
 
@@ -30,7 +32,11 @@ export async function watchStatus({ ask, text, json }: StatusWatch): Promise<voi
       if (full === undefined) return;
       const { columns, rows } = full.size();
       full.draw(
-        screenLines(`${lastError === undefined ? '' : `${lastError}\n\n`}${text(status, Date.now())}`, columns, rows),
+        screenLines(
+          printableLines(`${lastError === undefined ? '' : `${lastError}\n\n`}${text(status, Date.now())}`),
+          columns,
+          rows,
+        ),
       );
     }
     const printChanges = (before: FarmStatus | undefined): void => {
@@ -40,7 +46,9 @@ export async function watchStatus({ ask, text, json }: StatusWatch): Promise<voi
       else if (lastError !== undefined) printProblem('the status is available again');
       for (const change of statusChanges(before, status)) {
         stdout.write(
-          json ? `${JSON.stringify({ time, ...change })}\n` : `${time.slice(0, 19)}Z  ${changeText(change)}\n`,
+          json
+            ? `${JSON.stringify({ time, ...change })}\n`
+            : `${time.slice(0, 19)}Z  ${printableLines(changeText(change))}\n`,
         );
       }
     };
@@ -79,7 +87,7 @@ export async function watchStatus({ ask, text, json }: StatusWatch): Promise<voi
 
 /** Uses stderr, so that stdout has only the changes of nodes. */
 function printProblem(message: string): void {
-  process.stderr.write(`${new Date().toISOString().slice(0, 19)}Z  ${message}\n`);
+  process.stderr.write(`${new Date().toISOString().slice(0, 19)}Z  ${printableLines(message)}\n`);
 }
 
 function isQuitKey(key: string): boolean {

@@ -1,5 +1,7 @@
 // Renders all overlays. A broken file is reported and falls back to its last good version, or is omitted.
+
 import { FarmError } from '../../base/errors.ts';
+import { printable } from '../../base/printable.ts';
 import {
   addFiles,
   type OverlaySource,
@@ -59,7 +61,9 @@ export function renderFarmOverlay(options: FarmOverlayOptions): FarmOverlay {
   const { farm, directory, builtinOverlays, key, hostKey, before = new Map() } = options;
   const faults = new Map<string, FarmOverlay['faults'][number]>();
   const recordProblem = (file: string, cause: FarmError, kept: string, more = 0): void => {
-    const error = more === 0 ? cause.message : `${cause.message} (and ${more} more like this)`;
+    // A line end in the name would pass for a line of farm's.
+    const message = cause.message.replaceAll(file, () => printable(file));
+    const error = more === 0 ? message : `${message} (and ${more} more like this)`;
     if (!faults.has(file)) faults.set(file, { file, error, hint: cause.hint, count: more + 1, kept, cause });
   };
 
