@@ -6,6 +6,7 @@ import { TLSSocket } from 'node:tls';
 import { errorMessage, FarmError, systemCode } from '../base/errors.ts';
 import { withPlainSpacing } from '../base/files/plain-spacing.ts';
 import { readInput } from '../base/files/read-input.ts';
+import { isCertificateError, trustedCas } from '../base/network/trusted-cas.ts';
 import type { RedfishResponse, RedfishTransport } from './redfish-response.ts';
 import type { RedfishPower } from './setting.ts';
 
@@ -72,7 +73,7 @@ function exchange(
 ): Promise<RedfishResponse> {
   const host = url.hostname;
   // Node.js has no certificate pinning, so verify after the handshake.
-  const trust = ca === undefined ? {} : { ca, rejectUnauthorized: false };
+  const trust = ca === undefined ? { secureContext: trustedCas() } : { ca, rejectUnauthorized: false };
   return new Promise((settle, reject) => {
     const outgoing = request(
       url,
@@ -137,7 +138,7 @@ function failure(error: Error, host: string): FarmError {
       'check that this server can reach the controller',
       error,
     );
-  if (/CERT|SELF_SIGNED|ALTNAME/.test(code)) return untrusted(host, errorMessage(error), error);
+  if (isCertificateError(error)) return untrusted(host, errorMessage(error), error);
   return new FarmError(
     'power.silent',
     `${host} cannot be reached: ${errorMessage(error)}`,

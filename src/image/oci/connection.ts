@@ -1,10 +1,12 @@
 // Sends HTTP requests directly or through a proxy: CONNECT for TLS (RFC 9110 9.3.6), absolute-form otherwise (RFC 9112
 // 3.2.2).
+
 import { type ClientRequest, request as plainRequest, type RequestOptions } from 'node:http';
-import { request as tlsRequest } from 'node:https';
+import { request as httpsRequest } from 'node:https';
 import { isIP, type Socket } from 'node:net';
 import { connect as tlsConnect } from 'node:tls';
 import { errorMessage, FarmError, hasCode } from '../../base/errors.ts';
+import { trustedCas } from '../../base/network/trusted-cas.ts';
 
 export interface RequestSettings {
   readonly method: string;
@@ -37,7 +39,8 @@ export async function prepareRequest(
     tlsRequest(url, {
       ...settings,
       defaultPort: 443,
-      createConnection: () => tlsConnect({ socket, host, ...(isIP(host) === 0 ? { servername: host } : {}) }),
+      createConnection: () =>
+        tlsConnect({ socket, host, secureContext: trustedCas(), ...(isIP(host) === 0 ? { servername: host } : {}) }),
     });
 }
 
@@ -54,10 +57,15 @@ export function proxyError(proxy: URL, why: string, cause?: unknown): FarmError 
   return new FarmError('registry.proxy', `the proxy ${proxy.host} ${why}`, hint, cause);
 }
 
+function tlsRequest(url: URL, options: RequestOptions): ClientRequest {
+  const trust = { secureContext: trustedCas() };
+  return httpsRequest(url, { ...options, ...trust });
+}
+
 function proxyRequest(proxy: URL, options: RequestOptions): ClientRequest {
-  const { protocol, hostname, port } = proxy;
-  const place = { hostname: withoutBrackets(hostname), ...(port === '' ? {} : { port }), agent: false };
-  return (protocol === 'https:' ? tlsRequest : plainRequest)({ ...options, ...place });
+  // The origin has no user and password, which Node.js would send to the registry as `Authorization`.
+  const origin = new URL(proxy.origin);
+  return (proxy.protocol === 'https:' ? tlsRequest : plainRequest)(origin, { ...options, agent: false });
 }
 
 function tunnel(url: URL, proxy: URL, { timeout, signal }: RequestSettings): Promise<Socket> {

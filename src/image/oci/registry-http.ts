@@ -1,7 +1,9 @@
 // Sends a registry request and follows redirects (RFC 9110 15.4). Never forwards credentials across origins or
 // downgrades from TLS.
+
 import type { IncomingMessage } from 'node:http';
 import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
+import { isCertificateError } from '../../base/network/trusted-cas.ts';
 import { prepareRequest, proxyError, proxyUnreachableError } from './connection.ts';
 import { proxyFor } from './proxy.ts';
 
@@ -90,9 +92,9 @@ async function sendOnce({ url, method, headers, body, env, signal }: RegistryReq
 function failure(error: Error, url: URL): Error {
   if (error instanceof TransientError || error instanceof FarmError) return error;
   const code = systemCode(error) ?? '';
-  if (/CERT|SELF_SIGNED|ALTNAME/.test(code)) {
+  if (isCertificateError(error)) {
     const hint =
-      "set NODE_EXTRA_CA_CERTS to the file of its CA's certificate, or write http:// for a registry without TLS in a network that you trust";
+      "add its CA to those of this machine (update-ca-certificates), or set NODE_EXTRA_CA_CERTS to the CA's file; or write http:// for a registry without TLS in a network that you trust";
     return new FarmError(
       'registry.certificate',
       `the certificate of ${url.host} is not trusted: ${errorMessage(error)}`,
