@@ -59,6 +59,7 @@ const { values } = readOptions(import.meta.url, {
   out: { type: 'string', default: join(top, '.farm') },
   'with-node': flag,
 });
+const needrestartSettings = '/etc/needrestart/conf.d/farm.conf';
 const hasNode = values['with-node'];
 const architecture = hasNode ? 'amd64' : 'all';
 const { version, description, license } = JSON.parse(readFileSync(join(top, 'package.json'), 'utf8'));
@@ -82,6 +83,7 @@ try {
   commands(root, share);
   node(root, share);
   await service(root);
+  write(join(root, needrestartSettings), readFileSync(join(top, 'scripts/debian/needrestart.pl')));
   overrides(root);
   control(root);
   normalizeMetadata(root);
@@ -211,9 +213,10 @@ function control(root) {
   };
   const text = Object.entries(fields).map(([name, value]) => `${name}: ${value}\n`);
   const sums = entries(root)
-    .filter((path) => lstatSync(path).isFile())
+    .filter((path) => lstatSync(path).isFile() && path !== join(root, needrestartSettings))
     .map((path) => `${createHash('md5').update(readFileSync(path)).digest('hex')}  ${relative(root, path)}\n`);
   write(join(root, 'DEBIAN/control'), text.join(''));
+  write(join(root, 'DEBIAN/conffiles'), `${needrestartSettings}\n`);
   write(join(root, 'DEBIAN/md5sums'), sums.join(''));
   for (const name of ['preinst', 'postinst', 'prerm', 'postrm'])
     write(join(root, 'DEBIAN', name), readFileSync(join(top, 'scripts/debian', name)), 0o755);

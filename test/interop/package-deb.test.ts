@@ -113,6 +113,22 @@ describe('the Debian package', () => {
     expect(scripts).not.toMatch(/enable|\bstart\b|try-restart/);
   });
 
+  it("keeps needrestart from restarting farm's services, and no others", () => {
+    const settings = '/etc/needrestart/conf.d/farm.conf';
+    expect(dpkg('-I', deb, 'conffiles')).toBe(`${settings}\n`);
+    // needrestart.conf evaluates the file like this, and needrestart then takes the first pattern that matches.
+    const spared = /* perl */ `
+      our %nrconf = (override_rc => { qr/^dbus/ => 0 });
+      my ($file, @units) = @ARGV;
+      defined do $file or die "$file: $@$!";
+      for my $unit (@units) {
+        print "$unit\\n" if grep { $unit =~ $_ && !$nrconf{override_rc}{$_} } keys %{ $nrconf{override_rc} };
+      }`;
+    const kept = ['dbus.service', 'farm.service', 'farm-batch.service', 'farm-nfsd.service'];
+    const args = ['-e', spared, join(root, settings), ...kept, 'farmer.service', 'ssh.service'];
+    expect(execFileSync('perl', args, { encoding: 'utf8' }).trimEnd().split('\n')).toEqual(kept);
+  });
+
   it.each([
     ['v18.20.4', 'own'],
     ['v20.2.0', 'own'],
