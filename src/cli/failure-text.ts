@@ -16,6 +16,11 @@ export const systemHints: Readonly<Record<string, string>> = {
   ENOENT: 'there is no such file or directory: check the path',
   ENOTDIR: 'a component of the path is not a directory: check the path',
   EISDIR: 'that is a directory: name a file',
+  ELOOP: 'the symlinks in the path form a loop: check the path',
+  ENAMETOOLONG: 'the path is too long: choose a shorter one',
+  EBUSY: 'that is a mount point, perhaps under another path: name a directory inside it',
+  EXDEV: 'it cannot be moved there, as that is another file system or layer: name a new directory',
+  ESTALE: 'the file server no longer has that directory: mount it again',
   ERR_FS_FILE_TOO_LARGE: tooLargeHint,
   ERR_STRING_TOO_LONG: tooLargeHint,
 };

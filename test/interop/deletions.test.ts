@@ -116,6 +116,28 @@ it('render replaces the directory behind a symlink, unless it has a mount', asyn
   expect(readdirSync(farm.path('copy'))).toEqual(['a']);
 });
 
+it('render replaces the entries of a mount point, and leaves the disk its lost+found', async () => {
+  const [out, disk] = [farm.path('out'), farm.path('disk')];
+  const render = (path: string) =>
+    writeRendered(out, [
+      { path, mode: 0o644, uid: 0, gid: 0, size: 1, body: { kind: 'bytes', bytes: Buffer.from('a') } },
+    ]);
+  write('disk/lost+found/#12');
+  mkdirSync(out);
+  await withBindMount(disk, out, () => {
+    for (const path of ['etc/a', 'etc/a', 'usr/b']) render(path);
+    expect(readdirSync(out, { recursive: true }).sort()).toEqual([
+      '.farm-rendered',
+      'lost+found',
+      'lost+found/#12',
+      'usr',
+      'usr/b',
+    ]);
+    write('out/notes');
+    expect(() => render('etc/a')).toThrow('notes was put there');
+  });
+});
+
 it('a restore leaves the stage of a running one alone', async () => {
   const file = write('stage/a');
   symlinkSync('other-host 1', lockOf(farm.path('stage')));

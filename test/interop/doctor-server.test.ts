@@ -48,7 +48,7 @@ afterAll(() => {
 });
 
 it('prints the name of a refused overlay file as text', () => {
-  configure('', 'nodes: { n1: { id: 1, mac: "52:54:00:00:00:01", address: 10.11.0.10 } }');
+  configure('', 'nodes: { n1: { id: 1, mac: "52:54:00:00:00:01", ip: 10.11.0.10 } }');
   const file = join(directory, 'overlays/root/a\u001b[2J\u009bb\nok  forged.hbs');
   writeFileSync(file, '\u001b]0;title\u0007{{broken');
   onTestFinished(() => rmSync(file));

@@ -1,4 +1,5 @@
 // Writes rendered overlays for `farm render`, replacing the whole directory unless it contains foreign files.
+
 import { createHash } from 'node:crypto';
 import {
   chmodSync,
@@ -12,21 +13,19 @@ import {
   lstatSync,
   lutimesSync,
   mkdirSync,
-  mkdtempSync,
   openSync,
   readdirSync,
   readFileSync,
   readlinkSync,
-  renameSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { FarmError, systemCode } from '../../base/errors.ts';
-import { makeDirectory } from '../../base/files/make-directory.ts';
 import { truePath } from '../../base/files/mounts.ts';
-import { refuseMounts, removeTree } from '../../base/files/remove-tree.ts';
+import { mountsWithin } from '../../base/files/remove-tree.ts';
 import type { OverlayFile } from '../../tree/graft.ts';
+import { lostAndFound, replaceDirectory } from './replace-directory.ts';
 
 /** Name of the manifest, which has a line for each written file: mode, SHA-256 of the content or link, and path. */
 const manifestName = '.farm-rendered';
@@ -46,36 +45,16 @@ export function writeRendered(out: string, files: readonly OverlayFile[]): void 
   const target = truePath(resolve(out));
   const old = ownFiles(target);
   if (old !== undefined && isUpToDate(old, files)) return;
-  refuseMounts(target);
-  makeDirectory(dirname(target));
-  const staging = mkdtempSync(`${target}.new-`);
-  const made = new Set(['.']);
-  try {
+  const write = (staging: string): void => {
+    const made = new Set(['.']);
     const lines = files.map((file) =>
       writeFile(staging, file, made, { directory: target, files: old?.files ?? new Map() }),
     );
     writeFileSync(`${staging}/${manifestName}`, lines.join(''), { mode: 0o600 });
     lutimesSync(`${staging}/${manifestName}`, baseMtime, baseMtime);
     finish(Buffer.from(staging));
-    if (old === undefined) renameSync(staging, target);
-    else swap(staging, target);
-  } catch (error) {
-    removeTree(staging);
-    throw error;
-  }
-}
-
-function swap(staging: string, target: string): void {
-  const old = mkdtempSync(`${target}.old-`);
-  renameSync(target, `${old}/tree`);
-  try {
-    renameSync(staging, target);
-  } catch (error) {
-    renameSync(`${old}/tree`, target);
-    throw error;
-  } finally {
-    removeTree(old);
-  }
+  };
+  replaceDirectory({ target, exists: old !== undefined, manifestName, write });
 }
 
 const isRoot = process.getuid?.() === 0;
@@ -223,7 +202,7 @@ function ownFiles(target: string): Written | undefined {
     if (systemCode(error) === 'ENOTDIR') throw foreign(target, 'it is a file');
     throw error;
   }
-  if (names.length === 0) return { files: new Map(), isWhole: false };
+  if (names.every((name) => isOfDisk(target, name))) return { files: new Map(), isWhole: false };
   if (!names.includes(manifestName)) throw foreign(target, 'farm render did not write it');
   const text = readFileSync(`${target}/${manifestName}`, 'utf8');
   const listed = new Map(
@@ -244,6 +223,11 @@ function ownFiles(target: string): Written | undefined {
   return { files: listed, isWhole: found.asFinished && found.files === listed.size };
 }
 
+/** Returns true for the `lost+found` at the top of a mounted disk, which stays where it is. */
+function isOfDisk(target: string, path: string): boolean {
+  return path === lostAndFound && mountsWithin(target).includes(target);
+}
+
 interface Found {
   /** Files added or modified since the manifest was written. */
   readonly others: string[];
@@ -260,6 +244,7 @@ function scanDirectory(directory: Buffer, above: string, listed: Manifest, found
   for (const entry of entries) {
     const path = `${above}${entry.name.toString()}`;
     const at = child(directory, entry.name);
+    if (isOfDisk(directory.toString(), path)) continue;
     if (entry.isDirectory()) scanDirectory(at, `${path}/`, listed, found);
     else if (path === manifestName) continue;
     else if (isListed(at, path, listed)) found.files++;
