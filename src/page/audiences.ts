@@ -6,7 +6,7 @@ import type { PageParts } from './page-parts.ts';
 import type { PlanFile } from './plan-file.ts';
 import { findHolder, type PageRole } from './roles.ts';
 import type { DescribeAccount } from './room.ts';
-import { publicRoom, roomFiller } from './room.ts';
+import { publicRoom, roomFiller, withObstacles } from './room.ts';
 import type { Problem, RoomMaps } from './schemas.ts';
 import type { Login } from './tokens.ts';
 import { Watchers } from './watchers.ts';
@@ -36,7 +36,18 @@ export class Audiences {
   private readonly log: Log;
   private readonly clock: Clock;
 
-  constructor({ live, status, reportOf, planFile, roles, describeAccount, problems, log, clock }: AudienceParts) {
+  constructor({
+    live,
+    status,
+    obstacles,
+    reportOf,
+    planFile,
+    roles,
+    describeAccount,
+    problems,
+    log,
+    clock,
+  }: AudienceParts) {
     this.live = live;
     this.roles = roles;
     this.log = log;
@@ -48,7 +59,10 @@ export class Audiences {
     this.everybody = this.audience(() => publicRoom(status(), clock.now()));
     this.admins = this.audience(() => {
       const { places, troubles } = planFile.read();
-      return fill(this.everybody.room(), { places, troubles: [...troubles, ...problems()] });
+      return fill(withObstacles(this.everybody.room(), obstacles()), {
+        places,
+        troubles: [...troubles, ...problems()],
+      });
     });
   }
 

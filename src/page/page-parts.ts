@@ -5,12 +5,14 @@ import type { HttpRequest } from '../boot/http/server.ts';
 import type { AgentReport } from '../cluster/messages/server/report.ts';
 import type { DiskActivity } from '../farm/disks/activity.ts';
 import type { JobsOptions } from '../farm/jobs/jobs.ts';
-import type { FarmStatus } from '../farm/machines/status.ts';
+import type { FarmStatus, StatusProblem } from '../farm/machines/status.ts';
 import type { LiveFarm } from '../farm/published/live.ts';
 
 export interface PageParts {
   readonly live: Pick<LiveFarm, 'directory' | 'published' | 'onPublish' | 'readNow'>;
   readonly status: () => FarmStatus;
+  /** The problems of `status` that keep a node or a user from working, with the users' names. */
+  readonly obstacles: () => readonly StatusProblem[];
   readonly diskActivity: () => Promise<DiskActivity>;
   /** Returns the last report of a node's agent, however old it is. */
   readonly reportOf: (node: string) => AgentReport | undefined;

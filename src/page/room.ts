@@ -6,10 +6,10 @@ import type { Farm, Node } from '../farm/config/farm.ts';
 import type { UserAccount } from '../farm/config/users/accounts.ts';
 import { overlayFindings } from '../farm/explain/doctor.ts';
 import { conflictFindings } from '../farm/explain/doctor-conflicts.ts';
-import { nodeFindings } from '../farm/explain/doctor-nodes.ts';
+import { nodeFindings, problemFinding } from '../farm/explain/doctor-nodes.ts';
 import { type Finding, findingJson } from '../farm/explain/finding.ts';
 import { noConflicts } from '../farm/machines/conflict-summary.ts';
-import { type FarmStatus, isReporting } from '../farm/machines/status.ts';
+import { type FarmStatus, isReporting, type StatusProblem } from '../farm/machines/status.ts';
 import { isAway } from '../farm/machines/status-progress.ts';
 import type { NodeStatus } from '../farm/machines/status-response.ts';
 import { missingSettings } from '../power/controller.ts';
@@ -125,9 +125,15 @@ export function findProblems(
     ...nodeFindings(nodes, now),
     ...overlayFindings(faults),
     ...conflictFindings(conflicts),
-    ...problems.map(({ check, reason, hint }): Finding => ({ check, state: 'warn', message: reason, hint })),
+    ...problems.map(problemFinding),
   ];
   return findings.map(findingJson);
+}
+
+/** Replaces the anonymous form of these problems. */
+export function withObstacles(room: RoomMaps, obstacles: readonly StatusProblem[]): RoomMaps {
+  const others = [...room.troubles].filter(([, { check }]) => !obstacles.some((each) => each.check === check));
+  return { ...room, troubles: new Map([...byMessage(obstacles.map(problemFinding).map(findingJson)), ...others]) };
 }
 
 function byMessage(troubles: readonly Problem[]): readonly (readonly [string, Problem])[] {

@@ -4,6 +4,7 @@ import type { Ipv4 } from '../base/addresses.ts';
 import type { DiskReport } from '../base/disk/disk-queue.ts';
 import type { Fields, Level } from '../base/log.ts';
 import type { Logins } from '../farm/config/node-trust.ts';
+import type { Obstacle } from '../farm/disks/obstacle.ts';
 import type { Published } from '../farm/published/live.ts';
 import type { PackedList } from '../farm/published/packed-list.ts';
 import type { TreeOutcome, TreeRequest } from '../farm/roots/end-conflicts.ts';
@@ -71,6 +72,8 @@ export type ToProcess =
 export type FromProcess =
   | { readonly kind: 'ready' }
   | { readonly kind: 'disks'; readonly reports: readonly DiskReport[] }
+  /** Replaces the earlier list of this process. */
+  | { readonly kind: 'obstacles'; readonly obstacles: readonly Obstacle[] }
   /** A reply; `error` is set on failure. */
   | {
       readonly kind: 'answer';

@@ -16,7 +16,7 @@ import { Images } from '../farm/images/images.ts';
 import type { FollowedFarm, Published } from '../farm/published/live.ts';
 import { unpackingList } from '../farm/published/packed-list.ts';
 import { handleKey } from '../farm/roots/handle-key.ts';
-import { openFarmLocks, withLeases } from '../farm/roots/locks.ts';
+import { fenceObstacles, openFarmLocks, withLeases } from '../farm/roots/locks.ts';
 import { NodeViews } from '../farm/roots/views.ts';
 import * as features from '../features/index.ts';
 import { CompletedCalls } from '../protocols/nfs/completed-calls.ts';
@@ -37,6 +37,7 @@ import type {
   ToProcess,
 } from './nfs-messages.ts';
 import { connectionLimits, openTransferBuffers } from './nfs-resources.ts';
+import { reportObstacles } from './obstacles/process-obstacles.ts';
 
 function sendToParent(message: FromProcess): void {
   if (process.connected) process.send?.(message);
@@ -124,7 +125,14 @@ async function start({
   });
   const relay = await startRelay(relays[index] ?? '', acceptor.answer, rpcErrorLogger('nfs', log));
   const lockServers: LockServer[] = [];
+  const stopReports = reportObstacles(
+    directory,
+    () => [...views.obstacles(), ...(locks === undefined ? [] : fenceObstacles(farm, locks))],
+    (obstacles) => sendToParent({ kind: 'obstacles', obstacles }),
+    log,
+  );
   const close = async () => {
+    stopReports();
     await Promise.all([acceptor.close(), ...lockServers.map((server) => server.close())]);
     await locks?.close();
     relay.refuse();

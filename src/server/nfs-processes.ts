@@ -14,6 +14,7 @@ import { nfsRelay } from '../farm/config/directory.ts';
 import { type Farm, type Node, nfsProcessesMax } from '../farm/config/farm.ts';
 import type { Logins } from '../farm/config/node-trust.ts';
 import type { DiskActivity } from '../farm/disks/activity.ts';
+import type { Obstacle } from '../farm/disks/obstacle.ts';
 import type { LiveFarm } from '../farm/published/live.ts';
 import { holdJournals } from '../farm/roots/backup-hold.ts';
 import type { TreeOutcome, TreeRequest } from '../farm/roots/end-conflicts.ts';
@@ -166,6 +167,10 @@ export class NfsProcesses {
         worker.ask({ kind: 'hold', nodes: trees.filter((node) => this.treeOwner(node) === worker) }),
       ),
     );
+  }
+
+  get obstacles(): readonly Obstacle[] {
+    return this.workers.flatMap(({ obstacles }) => obstacles);
   }
 
   diskActivity(): Promise<DiskActivity> {

@@ -8,6 +8,7 @@ import type { Ipv4 } from '../base/addresses.ts';
 import { errorMessage, FarmError } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import type { Logins } from '../farm/config/node-trust.ts';
+import type { Obstacle } from '../farm/disks/obstacle.ts';
 import type { LiveFarm, Published } from '../farm/published/live.ts';
 import type { NfsEvent } from '../protocols/nfs/exports.ts';
 import { Relay } from '../protocols/rpc/process-relay.ts';
@@ -42,6 +43,7 @@ export class NfsWorker {
     if (this.ready) this.send({ kind: 'disks' });
     return this.ready;
   });
+  obstacles: readonly Obstacle[] = [];
   private readonly index: number;
   private readonly relays: readonly string[];
   private readonly live: LiveFarm;
@@ -91,6 +93,7 @@ export class NfsWorker {
           this.log(level, event, fields);
         } else if (received.kind === 'observed') this.observe(received.event, received.begins);
         else if (received.kind === 'disks') this.disks.receive(received.reports);
+        else if (received.kind === 'obstacles') this.obstacles = received.obstacles;
         else if (received.kind === 'answer') this.pendingRequests.get(received.number)?.(received);
         else {
           this.becameReady();
@@ -126,6 +129,7 @@ export class NfsWorker {
     this.child = undefined;
     this.relay.close();
     this.disks.processEnded();
+    this.obstacles = [];
     for (const settle of this.pendingRequests.values())
       settle({ answer: undefined, error: 'the NFS process ended before it answered' });
     if (this.closing || !wasReady) return;

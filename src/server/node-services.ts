@@ -8,6 +8,7 @@ import type { Logins } from '../farm/config/node-trust.ts';
 import { firstSharedOwner } from '../farm/config/shared.ts';
 import { trustOf } from '../farm/config/trust.ts';
 import { type DiskActivity, noDiskActivity } from '../farm/disks/activity.ts';
+import type { Obstacle } from '../farm/disks/obstacle.ts';
 import { Images } from '../farm/images/images.ts';
 import { changeClosedTree, type TreeOutcome, type TreeRequest, withRefusal } from '../farm/roots/end-conflicts.ts';
 import { removePrivate } from '../farm/roots/private-directories.ts';
@@ -30,6 +31,8 @@ export class NodeServices {
   /** Changes of private trees without NFS, for which its start waits: a journal allows one writer. */
   private readonly closedTrees = new SerialQueue();
   private nfs: Promise<NfsProcesses> | undefined;
+  /** The value of `nfs`, once it has resolved. */
+  private runningNfs: NfsProcesses | undefined;
 
   constructor(options: NodeServicesOptions) {
     this.options = options;
@@ -37,6 +40,10 @@ export class NodeServices {
 
   get sockets(): readonly string[] {
     return this.started.flatMap(({ sockets }) => sockets);
+  }
+
+  get obstacles(): readonly Obstacle[] {
+    return this.runningNfs?.obstacles ?? [];
   }
 
   /** Starts all services or none. */
@@ -61,6 +68,7 @@ export class NodeServices {
     await Promise.all(this.started.splice(0).map((service) => service.close()));
     await (await this.nfs?.catch(() => undefined))?.close();
     this.nfs = undefined;
+    this.runningNfs = undefined;
   }
 
   /** Releases the locks of a node that boots, and so has forgotten them. */
@@ -115,9 +123,10 @@ export class NodeServices {
       if (event.kind !== 'mounted' || event.owner < firstSharedOwner) onRootEvent(event);
     };
     const count = nfsProcessCount(live.published.farm);
-    this.nfs ??= this.closedTrees.run(() =>
-      NfsProcesses.start({ live, count, logins: logins(), observe, admits, log, clock }),
-    );
+    this.nfs ??= this.closedTrees.run(async () => {
+      this.runningNfs = await NfsProcesses.start({ live, count, logins: logins(), observe, admits, log, clock });
+      return this.runningNfs;
+    });
     return this.nfs;
   }
 }

@@ -28,15 +28,16 @@ import { type NodeCallParts, nodeCallAt, peersPath } from './node-calls.ts';
 import { nodeFile } from './node-files.ts';
 import type { NodeGate } from './node-gate.ts';
 import type { NodeServices } from './node-services.ts';
+import type { Reader } from './obstacles/server-obstacles.ts';
 
 export interface RouteParts extends Omit<NodeCallParts, 'release'> {
   readonly gate: NodeGate;
   readonly features: readonly FeatureService[];
   readonly nodeServices: NodeServices;
   readonly images: Images;
-  readonly status: () => FarmStatus;
-  /** Resolves once the status has the conflicts of earlier changes. */
-  readonly conflictsCaughtUp: () => Promise<void>;
+  readonly status: (reader: Reader) => FarmStatus;
+  /** Resolves once the status has the conflicts and notices of earlier changes. */
+  readonly statusCaughtUp: () => Promise<unknown>;
   readonly page: Page;
   readonly deliver: DeliverBootFile;
   /** Resolves to false if the client would be taken for a node that it is not. */
@@ -62,7 +63,9 @@ export function farmRoutes(parts: RouteParts): FarmRoutes {
   const featureCalls = new Map(features.flatMap(({ nodeCalls = [] }) => [...nodeCalls]));
 
   const byName = (request: HttpRequest): HttpResponse | undefined => {
-    if (request.path === '/status') return { kind: 'json', value: status() };
+    // Only the control socket has no client.
+    const reader = request.client === undefined ? 'administrator' : 'anonymous';
+    if (request.path === '/status') return { kind: 'json', value: status(reader) };
     return request.path === '/healthz' ? { kind: 'text', text: 'ok\n' } : undefined;
   };
 
@@ -142,7 +145,7 @@ export function farmRoutes(parts: RouteParts): FarmRoutes {
 
   const caughtUp = async (path: string): Promise<void> => {
     await live.caughtUp();
-    if (path === '/status') await parts.conflictsCaughtUp();
+    if (path === '/status') await parts.statusCaughtUp();
   };
 
   const routes: HttpRoutes = async (request) => {

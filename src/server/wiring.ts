@@ -19,6 +19,7 @@ import { HomeWatch } from './home-watch.ts';
 import { ImageWatch } from './image-watch.ts';
 import { type NodeGate, openGate } from './node-gate.ts';
 import { NodeServices } from './node-services.ts';
+import { type Reader, ServerObstacles } from './obstacles/server-obstacles.ts';
 import { NodePasswords } from './passwords/node-passwords.ts';
 import { storeInFarm } from './passwords/password-writer.ts';
 import { farmRoutes } from './routes.ts';
@@ -42,6 +43,7 @@ export class Wiring {
   readonly homeWatch: HomeWatch;
   readonly page: Page;
   readonly context: ServiceContext;
+  private readonly obstacles: ServerObstacles;
   private readonly options: WiringOptions;
   private readonly bootEvents: BootEventRecorder;
   private readonly firmwareBoots: FirmwareBoots;
@@ -71,6 +73,7 @@ export class Wiring {
       clock,
     });
     this.nodeServices = nodeServices;
+    this.obstacles = new ServerObstacles(live, () => nodeServices.obstacles, log);
     const passwords = new NodePasswords({ live, store: storeInFarm(live), clock, log });
     const server: ServerContext = {
       options: options.options,
@@ -90,7 +93,8 @@ export class Wiring {
     this.homeWatch = new HomeWatch(live, images, this.features, log);
     this.page = options.openPage({
       live,
-      status: () => this.status(),
+      status: () => this.status('anonymous'),
+      obstacles: () => this.obstacles.problems('administrator'),
       diskActivity: () => nodeServices.diskActivity(),
       reportOf: (node) => bootTracker.reportOf(node),
       ask: this.state.jobs().ask,
@@ -116,8 +120,8 @@ export class Wiring {
     const { routes, isRoutine } = farmRoutes({
       live,
       images,
-      status: () => this.status(),
-      conflictsCaughtUp: () => this.conflictWatch.caughtUp(),
+      status: (reader) => this.status(reader),
+      statusCaughtUp: () => Promise.all([this.conflictWatch.caughtUp(), this.obstacles.readNotices()]),
       page,
       actions,
       bootTracker,
@@ -162,7 +166,7 @@ export class Wiring {
     };
   }
 
-  private status(): FarmStatus {
+  private status(reader: Reader): FarmStatus {
     const { live, images, bootTracker, follower } = this.state;
     const { damaged, misplaced } = this.imageWatch.faults;
     const waiting = new Set(this.context.downloadQueues.flatMap((queue) => queue.waitingClients()));
@@ -173,6 +177,7 @@ export class Wiring {
     });
     const seen = { ...tracked, nodes };
     const problems = [
+      ...this.obstacles.problems(reader),
       ...this.state.disrupted.problems(),
       ...this.state.outdatedMaps.problems(),
       ...(seen.problems ?? []),

@@ -3,6 +3,7 @@
 import { existsSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { writeFullyAsync } from './async-fs.ts';
+import { type DiskFailure, failureKindOf } from './disk-failure.ts';
 import type { DiskFigures } from './disk-load.ts';
 import { DiskLoad } from './disk-load.ts';
 import { FailedPages } from './failed-pages.ts';
@@ -40,6 +41,8 @@ export class DiskQueue {
    * the next sync succeeds (fsync(2)). So a sync proves a write only if this count has not changed since before it.
    */
   losses = 0;
+  /** The last failure, until somebody finds that the disk works again. */
+  failure: DiskFailure | undefined;
   /** Syncs are not held back under contention, since the file system merges those that run together. */
   private readonly queues = { read: queueWith(0.2, 4), change: queueWith(0.1), sync: queueWith(0.15) };
   private readonly load = new DiskLoad();
@@ -55,12 +58,22 @@ export class DiskQueue {
     job: () => Promise<Result>,
     { client, uid }: Requester = currentCall()?.requester ?? ownWork,
   ): Promise<Result> {
-    return this.load.measure(client, (onStart) =>
+    const result = this.load.measure(client, (onStart) =>
       this.queues[kind].run(`${client} ${uid}`, () => {
         onStart();
         return outsideCall(job);
       }),
     );
+    return result.catch((error: unknown) => {
+      this.noteError(error, kind);
+      throw error;
+    });
+  }
+
+  /** Remembers the error if the disk is at fault. */
+  noteError(error: unknown, job: JobKind): void {
+    const kind = failureKindOf(error);
+    if (kind !== undefined) this.failure = { kind, isOfRead: job === 'read', atMs: performance.now() };
   }
 
   /** Writes to a file that may have been written before. Call it within a job. */
@@ -107,6 +120,10 @@ export function diskOf(directory: string): DiskQueue {
 
 function deviceOf(path: string): bigint {
   return existsSync(path) ? statSync(path, { bigint: true }).dev : deviceOf(dirname(path));
+}
+
+export function diskQueues(): ReadonlyMap<bigint, DiskQueue> {
+  return disks;
 }
 
 export function diskReports(): DiskReport[] {

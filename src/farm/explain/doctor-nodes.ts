@@ -3,7 +3,7 @@
 import { shellWord } from '../../base/shell.ts';
 import { slowLinkWarning } from '../../cluster/messages/server/report.ts';
 import { foldNames } from '../config/host-range.ts';
-import type { FarmStatus } from '../machines/status.ts';
+import type { FarmStatus, StatusProblem } from '../machines/status.ts';
 import { disruptionCheck, type NodeStatus, unknownClientCheck } from '../machines/status-response.ts';
 import type { Finding } from './finding.ts';
 
@@ -34,11 +34,15 @@ export function nodeFindings(nodes: readonly NodeStatus[], now: number): readonl
   }));
 }
 
-/** Returns the running nodes that a change of farm.yaml has disrupted, and the PCs that boot with unknown addresses. */
+/** The problems that only a running server can find. Doctor checks for the others itself. */
+const serverChecks = [disruptionCheck, unknownClientCheck, 'locks', 'quota', 'disks'];
+
 export function disruptionFindings({ problems = [] }: FarmStatus): readonly Finding[] {
-  return problems
-    .filter(({ check }) => check === disruptionCheck || check === unknownClientCheck)
-    .map(({ check, reason, hint }) => ({ check, state: 'warn', message: reason, hint }));
+  return problems.filter(({ check }) => serverChecks.includes(check)).map(problemFinding);
+}
+
+export function problemFinding({ check, reason, hint, nodes }: StatusProblem): Finding {
+  return { check, state: 'warn', message: reason, hint, ...(nodes && { nodes }) };
 }
 
 function problemOf(

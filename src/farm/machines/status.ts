@@ -9,6 +9,13 @@ import { isSilent, type SeenMachine } from './observed.ts';
 import { refusedLoaderOf } from './refused-loaders.ts';
 import type { AgentSummary, MemberReport, NodeStatus, Problem, readStatus } from './status-response.ts';
 
+export interface StatusProblem extends Problem {
+  readonly check: string;
+  readonly isUrgent?: true;
+  /** The nodes that the reason names. */
+  readonly nodes?: readonly string[];
+}
+
 /** A server's response, with the fields that commands pass on without checking them. */
 export interface FarmStatus extends ReturnType<typeof readStatus> {
   /** With the fields that features add. */
@@ -22,7 +29,7 @@ export interface FarmStatus extends ReturnType<typeof readStatus> {
   /** Files that both a node and its image or an overlay have changed. */
   readonly conflicts?: ConflictSummary;
   /** The problems that a running server and its features have found. `farm status` begins with the urgent ones. */
-  readonly problems?: readonly (Problem & { readonly check: string; readonly isUrgent?: true })[];
+  readonly problems?: readonly StatusProblem[];
   /** Messages about skipped lines of `state/observed`; only when no server runs. */
   readonly damaged?: readonly string[];
 }

@@ -1,16 +1,17 @@
-// Keeps what the server could not put right in a node's files, for `farm doctor`. The file is in the directory of the
-// private tree, so a wipe removes it.
+// Keeps what the server could not put right in a node's files, for `farm status`, doctor and the web UI. The file
+// is in the directory of the private tree, so a wipe removes it.
 import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { renameAsync, unlessMissing, unlinkAsync, withOpenFile, writeFullyAsync } from '../../base/disk/async-fs.ts';
-import { unlessError, WireError } from '../../base/errors.ts';
+import { hasCode, unlessError, WireError } from '../../base/errors.ts';
 import { list, readJson } from '../../base/fields.ts';
 import { chownToDirectoryOwnerAsync } from '../../base/files/owner.ts';
 import { objectSchema, textUpTo } from '../../base/schema.ts';
 import { privateDirectory } from '../config/directory.ts';
 
 const all = Number.POSITIVE_INFINITY;
+const absentCodes = ['ENOENT', 'ENOTDIR', 'EACCES'];
 const readNotice = objectSchema({ message: textUpTo(all), hint: textUpTo(all) });
 
 /** `message` follows the names of the nodes. */
@@ -36,7 +37,22 @@ export async function storeNotices(farm: string, node: string, notices: readonly
 /** Only the server's user can read private trees; others get no notices. */
 export function readNotices(farm: string, node: string): readonly Notice[] {
   const path = noticesPath(farm, node);
-  const text = unlessError(['ENOENT', 'ENOTDIR', 'EACCES'], () => readFileSync(path, 'utf8'));
+  return parseNotices(
+    path,
+    unlessError(absentCodes, () => readFileSync(path, 'utf8')),
+  );
+}
+
+export async function readNoticesAsync(farm: string, node: string): Promise<readonly Notice[]> {
+  const path = noticesPath(farm, node);
+  const text = await readFile(path, 'utf8').catch((error: unknown) => {
+    if (!hasCode(error, absentCodes)) throw error;
+    return undefined;
+  });
+  return parseNotices(path, text);
+}
+
+function parseNotices(path: string, text: string | undefined): readonly Notice[] {
   try {
     return readJson(text ?? '[]', (value) => list(new Map([['notices', value]]), 'notices', all, readNotice));
   } catch (error) {

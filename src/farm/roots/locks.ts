@@ -7,8 +7,10 @@ import { createLockAccessChecks, decodeLockHandle, lockFileIdentity } from '../.
 import { type Locks, openLocks } from '../../protocols/nlm/server.ts';
 import { locksJournal, lostLocksJournal } from '../config/directory.ts';
 import { firstSharedOwner } from '../config/shared.ts';
+import type { Obstacle } from '../disks/obstacle.ts';
 import type { FollowedFarm } from '../published/live.ts';
 import { handleKey } from './handle-key.ts';
+import { fenceObstacle } from './limit-obstacles.ts';
 
 /** Notifies former holders of lost locks, so only a file-serving server may call this. Throws as `openLocks`. */
 export function openFarmLocks(live: FollowedFarm, key: Buffer, views: NfsExports, log: Log): Locks {
@@ -42,6 +44,13 @@ export function openFarmLocks(live: FollowedFarm, key: Buffer, views: NfsExports
     before = byAddress;
   });
   return locks;
+}
+
+export function fenceObstacles({ published }: FollowedFarm, { service }: Locks): readonly Obstacle[] {
+  return service.fences().flatMap(({ client, uid }) => {
+    const node = published.byAddress.get(client);
+    return node === undefined ? [] : fenceObstacle(published.farm, node.name, uid);
+  });
 }
 
 /** Returns `views` for the NFS server: its calls renew lock leases, and fenced users cannot change shared paths. */

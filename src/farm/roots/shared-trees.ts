@@ -17,6 +17,8 @@ import { sharedDirectory, sharedStateDirectory } from '../config/directory.ts';
 import type { Farm } from '../config/farm.ts';
 import type { SharedPath } from '../config/shared.ts';
 import { bareMountPoints, requireOwnDisks } from '../disks/missing.ts';
+import type { Obstacle } from '../disks/obstacle.ts';
+import { reserveObstacle, userQuotaObstacle } from './limit-obstacles.ts';
 import { makeShared } from './shared-origin.ts';
 import { TreeTaskQueue } from './tree-work.ts';
 import { userQuotas } from './user-quotas.ts';
@@ -77,6 +79,14 @@ export class SharedTrees {
       this.failed.add(path);
       throw new TreeError('IO', errorMessage(error), error);
     }
+  }
+
+  obstacles(): readonly Obstacle[] {
+    const farm = this.current();
+    return [...this.open].flatMap(([path, { limits }]) => [
+      ...(limits.freeSpace?.isFull === true ? [reserveObstacle(sharedDirectory('', path), farm.reserve)] : []),
+      ...(limits.quotas?.fullUsers() ?? []).map(({ uid, quota }) => userQuotaObstacle(farm, path, uid, quota)),
+    ]);
   }
 
   /** Adds to a user's usage. A tree that is not open counts when it is opened. */

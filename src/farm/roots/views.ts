@@ -26,6 +26,7 @@ import { type Node, nfsdPaths, tagClient } from '../config/farm.ts';
 import type { CallerChecks, Logins } from '../config/node-trust.ts';
 import { findShared, firstSharedOwner, type SharedPath } from '../config/shared.ts';
 import { mountable, trustOf } from '../config/trust.ts';
+import type { Obstacle } from '../disks/obstacle.ts';
 import { imageHistory } from '../images/image-history.ts';
 import type { Images, ImageVersion } from '../images/images.ts';
 import { enforceManagedFiles } from '../managed/managed-files.ts';
@@ -39,6 +40,7 @@ import {
   versionOfTree,
   withRefusal,
 } from './end-conflicts.ts';
+import { nodeQuotaObstacle, reserveObstacle } from './limit-obstacles.ts';
 import { Preloads } from './preloads.ts';
 import { removingPrivate } from './private-directories.ts';
 import { followForget, settleAtBoot } from './settle-tree.ts';
@@ -209,6 +211,16 @@ export class NodeViews implements NfsExports {
     if (shared === undefined) return undefined;
     const { path, access } = shared;
     return { tree: this.sharedTree(node, shared), access, checkCaller: this.callerChecks?.of(node.name, path, access) };
+  }
+
+  obstacles(): readonly Obstacle[] {
+    const obstacles = [...this.shared.obstacles()];
+    if (this.disk.isFull) obstacles.push(reserveObstacle('state', this.live.published.farm.reserve));
+    for (const [name, { tree }] of this.open) {
+      const full = tree.fullQuota;
+      if (full !== undefined) obstacles.push(nodeQuotaObstacle(name, full.part, full.limit));
+    }
+    return obstacles;
   }
 
   setLogins(logins: Logins): void {

@@ -9,7 +9,7 @@ import { gracePeriodMs } from './grace.ts';
 import { callbackOf, GrantNotifier } from './grant-notifier.ts';
 import type { FileIdentity, LockLimits, LockRequest } from './lock.ts';
 import { LockTable } from './lock-table.ts';
-import type { LostLocks } from './lost-locks.ts';
+import type { Fence, LostLocks } from './lost-locks.ts';
 import type { MonitoredClients } from './monitored.ts';
 import type { Holder, LockArguments, NlmLock, NlmStatus, ShareArguments, TestArguments } from './nlm.ts';
 import { LockRecovery } from './recovery.ts';
@@ -177,6 +177,10 @@ export class LockService {
   /** Returns true if the caller must not change or lock `file`, because it acts under a revoked lock. */
   isFenced(caller: Caller, file: FileIdentity): boolean {
     return this.revoker.isFenced(caller.client, uidOf(caller), file);
+  }
+
+  fences(): readonly Fence[] {
+    return this.revoker.fences();
   }
 
   /** Frees the locks that a client had before it restarted. `state` is its new NSM state number. */

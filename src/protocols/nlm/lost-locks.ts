@@ -10,6 +10,11 @@ import { readAddress } from './monitored.ts';
 
 export type LostLock = Pick<LockRequest, 'file' | 'owner' | 'uid' | 'state' | 'start' | 'end'>;
 
+export interface Fence {
+  readonly client: Ipv4;
+  readonly uid: number | undefined;
+}
+
 const offset = (from: Fields, name: string): string => matchingText(from, name, /^\d{1,19}$/);
 
 /** Reads a journal line: a range that was lost, or that its owner has unlocked since. Throws `WireError`. */
@@ -62,6 +67,13 @@ export class LostLocks {
   /** Returns true if the user has lost a lock on this client, or anybody there one on `file`. */
   isFenced(client: Ipv4, uid: number | undefined, file: FileIdentity): boolean {
     return this.of(client).some((lost) => lost.uid === undefined || lost.uid === uid || lost.file === file);
+  }
+
+  /** Returns each fenced user of each client once. Without a `uid`, all users of the client are fenced. */
+  fences(): readonly Fence[] {
+    return [...this.byClient].flatMap(([client, locks]) =>
+      [...new Set(locks.map(({ uid }) => uid))].map((uid) => ({ client, uid })),
+    );
   }
 
   /** Returns true if the owner has lost a part of this range. */

@@ -7,7 +7,7 @@ import type { GrantCallback, LockDependencies } from './dependencies.ts';
 import type { GrantNotifier } from './grant-notifier.ts';
 import type { FileIdentity, LockRequest } from './lock.ts';
 import type { LockTable } from './lock-table.ts';
-import type { LostLocks } from './lost-locks.ts';
+import type { Fence, LostLocks } from './lost-locks.ts';
 
 export class LockRevoker {
   readonly leases: ClientLeases;
@@ -48,6 +48,10 @@ export class LockRevoker {
 
   isFenced(client: Ipv4, uid: number | undefined, file: FileIdentity): boolean {
     return this.lost.isFenced(client, uid, file);
+  }
+
+  fences(): readonly Fence[] {
+    return this.lost.fences();
   }
 
   isLost(request: LockRequest): boolean {

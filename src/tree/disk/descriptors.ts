@@ -3,6 +3,7 @@
 
 import { type BigIntStats, closeSync, constants, fstatSync, lstatSync, openSync } from 'node:fs';
 import { openAsync, statfsAsync } from '../../base/disk/async-fs.ts';
+import { O_TMPFILE } from '../../base/disk/disk-failure.ts';
 import { logsInOrder } from '../../base/disk/ordered-log.ts';
 import { systemCode } from '../../base/errors.ts';
 import { type Name, type ObjectId, TreeError } from '../tree.ts';
@@ -64,9 +65,6 @@ export const reopenFlags = constants.O_NOCTTY | constants.O_NONBLOCK;
 export function reopen(fd: number, flags: number): number {
   return openSync(fdPath(fd), flags | reopenFlags);
 }
-
-/** Not defined by Node. */
-const O_TMPFILE = 0o20000000 | O_DIRECTORY;
 
 /**
  * Opens an O_TMPFILE whose fsync(2) flushes all earlier metadata changes, including those of symlinks, which cannot be

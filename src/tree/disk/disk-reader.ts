@@ -183,6 +183,10 @@ export class DiskReader {
     this.recentInodes.release();
     try {
       return withTreeErrors(act);
+    } catch (error) {
+      // Calls on the event loop reach only the cache, so they fail when the file system as a whole has.
+      this.queue.noteError(error, 'change');
+      throw error;
     } finally {
       this.closeEvicted();
     }

@@ -4,6 +4,7 @@ import { type BigIntStats, fstatSync } from 'node:fs';
 import type { Clock } from '../../base/clock.ts';
 import { errorMessage } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
+import { hasRoom } from '../private/quota.ts';
 import { TreeError } from '../tree.ts';
 import { chargedBytes, countUsage } from './owner-usage.ts';
 
@@ -14,6 +15,8 @@ export type OwnerLimits = () => ReadonlyMap<number, number>;
 const rescanAgeMs = { writing: 3_600_000, refused: 10_000, failed: 60_000 };
 /** Wait at least this multiple of the last scan's duration, so a large tree is not scanned constantly. */
 const pauseFactor = 10;
+/** The same for scans that no write waits for. */
+const idlePauseFactor = 100;
 
 type Counted = Pick<BigIntStats, 'uid' | 'blocks' | 'isDirectory'>;
 
@@ -34,6 +37,8 @@ export class OwnerQuotas {
   private last = { endedAt: Number.NEGATIVE_INFINITY, took: 0, hasFailed: false };
   /** Users already logged as over quota. Cleared when they drop below half of it. */
   private readonly warnedUids = new Set<number>();
+  /** The size of each user's last refused change, until there is room again. */
+  private readonly refusedBytes = new Map<number, number>();
   private readonly closing = new AbortController();
   /** Resolves when the latest scan ends. */
   counted: Promise<void> = Promise.resolve();
@@ -65,7 +70,21 @@ export class OwnerQuotas {
     if (!isOver) return;
     if (!this.warnedUids.has(uid)) log?.('warn', 'quota.reached', { directory, uid, used, quota });
     this.warnedUids.add(uid);
+    this.refusedBytes.set(uid, bytes + (this.reserved.get(uid) ?? 0));
     throw new TreeError('DQUOT', `user ${uid} has reached the quota of ${quota} bytes`);
+  }
+
+  /** Returns the users who were refused a change and still have no room. */
+  fullUsers(): readonly { readonly uid: number; readonly quota: number }[] {
+    const full = [...this.refusedBytes].flatMap(([uid, bytes]) => {
+      const quota = this.options.limits().get(uid);
+      if (quota !== undefined && !hasRoom(quota - (this.used.get(uid) ?? 0), bytes)) return { uid, quota };
+      this.refusedBytes.delete(uid);
+      return [];
+    });
+    // Their files may be deleted on the server.
+    if (full.length > 0) this.rescanIfOlder(Math.max(rescanAgeMs.refused, idlePauseFactor * this.last.took));
+    return full;
   }
 
   /** Runs `act` and accounts for its change to `fd`. Throws DQUOT first if the expected `growth` exceeds the quota. */

@@ -21,7 +21,7 @@ import type { Change } from './changes.ts';
 import { type LayeredOptions, LayeredReader } from './layered-reader.ts';
 import { overridesAfter } from './origins.ts';
 import { roundUpToBlocks } from './private-state.ts';
-import { checkQuota, maxWriteGrowth, objectBytes, spaceWithin } from './quota.ts';
+import { checkQuota, fullPart, maxWriteGrowth, objectBytes, type Quota, spaceWithin } from './quota.ts';
 import { copiedUp } from './reconcile.ts';
 import { baseEntry } from './root.ts';
 import type { PrivateObject } from './rows.ts';
@@ -32,6 +32,8 @@ import { maxCopyBytes } from './sparse-copy.ts';
 const linkMax = 65_000;
 
 export class LayeredTree extends LayeredReader implements Tree {
+  /** The size of the last change that the quota has refused. */
+  private refusedBytes = 0;
   private readonly users: UserViews<LayeredTree>;
   private readonly times: ChangeClock;
 
@@ -147,8 +149,21 @@ export class LayeredTree extends LayeredReader implements Tree {
 
   /** Throws DQUOT if the node's quota would be exceeded, or NOSPC if the disk is full. */
   private reserveSpace(bytes: number, objects: number): void {
-    checkQuota(this.quota(), this.store.usage, bytes, objects);
+    try {
+      checkQuota(this.quota(), this.store.usage, bytes, objects);
+    } catch (error) {
+      this.refusedBytes = bytes;
+      throw error;
+    }
     this.disk.take(bytes + objects * objectBytes);
+  }
+
+  /** The part of the node's quota that is full, with its limit. */
+  get fullQuota(): { readonly part: keyof Quota; readonly limit: number } | undefined {
+    const quota = this.quota();
+    const part = fullPart(quota, this.store.usage, this.refusedBytes);
+    if (part === undefined) this.refusedBytes = 0;
+    return part && { part, limit: quota[part] };
   }
 
   /** Returns the private object, or its would-be copy-up, without recording anything. */

@@ -1,5 +1,6 @@
 // Per-tree quotas, and a free space reserve on the server's disk.
 import type { Clock } from '../../base/clock.ts';
+import { examined } from '../../base/files/mounts.ts';
 import { type Space, TreeError } from '../tree.ts';
 import { contentBytes, roundUpToBlocks, type Usage } from './private-state.ts';
 import type { PrivateObject } from './rows.ts';
@@ -18,6 +19,14 @@ const freeSpaceTtlMs = 1000;
 /** Estimated journal space for a new object. */
 export const objectBytes = 1024;
 
+/** The largest NFS write. With that much room, a refusal means that one file was too large. */
+const ampleBytes = 1024 * 1024;
+
+/** Returns true if a limit that has refused `refusedBytes` no longer counts as full. */
+export function hasRoom(freeBytes: number, refusedBytes = 0): boolean {
+  return freeBytes >= Math.min(refusedBytes, ampleBytes);
+}
+
 /** The free space of a file system on which several trees are stored. */
 export class DiskSpace {
   private readonly measure: () => Space;
@@ -25,6 +34,8 @@ export class DiskSpace {
   private readonly clock: Clock;
   private measuredAt = Number.NEGATIVE_INFINITY;
   private left = 0;
+  /** The size of the last change that was refused. */
+  private refusedBytes: number | undefined;
 
   /** `measure` asks the file system; `reserve` returns the number of bytes that must stay free. */
   constructor(measure: () => Space, clock: Clock, reserve: () => number = () => 0) {
@@ -45,9 +56,19 @@ export class DiskSpace {
       this.left = this.space.freeBytes;
       this.measuredAt = now;
     }
-    if (bytes > this.left)
+    if (bytes > this.left) {
+      this.refusedBytes = bytes;
       throw new TreeError('NOSPC', "the server's disk is nearly full, and the remaining space is reserved");
+    }
     this.left -= bytes;
+  }
+
+  /** True from a refusal until there is room again. */
+  get isFull(): boolean {
+    if (this.refusedBytes === undefined) return false;
+    // A disk that cannot be measured is failing, which its queue reports.
+    if (examined(() => hasRoom(this.space.freeBytes, this.refusedBytes), true)) this.refusedBytes = undefined;
+    return this.refusedBytes !== undefined;
   }
 }
 
@@ -60,6 +81,12 @@ export function checkQuota(quota: Quota, usage: Usage, bytes: number, objects: n
     throw new TreeError('DQUOT', `this node has reached its quota of ${quota.bytes} bytes`);
   if (objects > 0 && usage.objects + objects > quota.objects)
     throw new TreeError('DQUOT', `this node has reached its quota of ${quota.objects} files`);
+}
+
+/** Returns the part of a quota that is full. `refusedBytes` is the size of the last change that did not fit. */
+export function fullPart(quota: Quota, usage: Usage, refusedBytes: number): keyof Quota | undefined {
+  if (!hasRoom(quota.bytes - usage.bytes, Math.max(1, refusedBytes))) return 'bytes';
+  return usage.objects >= quota.objects ? 'objects' : undefined;
 }
 
 /** Returns the total and free space reported to the node, based on its quota if set, otherwise on the disk. */
