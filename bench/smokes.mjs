@@ -44,6 +44,7 @@ export const longSmokes = [
   'tftp/storm.mjs',
   'registry/run.mjs',
   'tree/run.mjs',
+  'tree/run.mjs --nodes 3',
   'conflicts/run.mjs',
   'page/run.mjs',
   'migration/run.mjs',

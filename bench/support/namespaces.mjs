@@ -1,9 +1,11 @@
 // Gives a benchmark its own network, mounts and processes, which end with it.
 import { spawnSync } from 'node:child_process';
 
+export const isInOwnNamespaces = process.env['FARM_BENCH_INSIDE'] !== undefined;
+
 /** Starts this program again in new namespaces, where `measure` then runs. Needs root. */
 export async function inOwnNamespaces(/** @type {() => Promise<void>} */ measure) {
-  if (process.env['FARM_BENCH_INSIDE'] !== undefined) return measure();
+  if (isInOwnNamespaces) return measure();
   const namespaces = ['--net', '--mount', '--pid', '--fork', '--mount-proc', '--kill-child'];
   const { status, error } = spawnSync('unshare', [...namespaces, process.execPath, ...process.argv.slice(1)], {
     stdio: 'inherit',
