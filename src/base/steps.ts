@@ -1,7 +1,7 @@
 // Cooperative scheduling of long tasks, so that the server stays responsive.
 
 /** Waits for a disk in the thread pool, so that the next step need not. Never rejects. */
-type DiskWait = () => Promise<void>;
+export type DiskWait = () => Promise<void>;
 
 /** Work that pauses at each `yield`. A step takes a few milliseconds at most. */
 export type Steps<Result = void> = Generator<DiskWait | undefined, Result, void>;

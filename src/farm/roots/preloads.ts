@@ -1,7 +1,7 @@
 // Reads ahead the files that opening a node's root reads with blocking calls, so that those find them cached.
 
 import { join } from 'node:path';
-import { preloadFile } from '../../base/disk/async-fs.ts';
+import { preloadFile, statAsync } from '../../base/disk/async-fs.ts';
 import type { DiskQueue } from '../../base/disk/disk-queue.ts';
 import { currentCall, Loads } from '../../base/disk/waiting-call.ts';
 import type { Base } from '../../tree/base.ts';
@@ -36,6 +36,17 @@ export class Preloads {
     const directory = privateDirectory(this.farm, node);
     this.preload(this.disks.state, join(directory, 'journal'), journalStartBytes);
     return lastVersion(directory);
+  }
+
+  /** Returns 0 after an error, which opening the tree then explains. */
+  journalBytes(node: string): Promise<number> {
+    const path = join(privateDirectory(this.farm, node), 'journal');
+    return this.disks.state
+      .run('read', () => statAsync(path))
+      .then(
+        ({ size }) => size,
+        () => 0,
+      );
   }
 
   /** Leaves errors to the blocking read, which explains them. */

@@ -10,7 +10,7 @@ import { Loads, NotReady } from '../../base/disk/waiting-call.ts';
 import { errorMessage } from '../../base/errors.ts';
 import { makeOwnedDirectory } from '../../base/files/owner.ts';
 import type { Log } from '../../base/log.ts';
-import { runCooperatively } from '../../base/steps.ts';
+import { type DiskWait, runCooperatively } from '../../base/steps.ts';
 import { acceptsSourcePort } from '../../protocols/nfs/access.ts';
 import type { ExportView, NfsExports, ServedTree } from '../../protocols/nfs/exports.ts';
 import type { Base } from '../../tree/base.ts';
@@ -43,6 +43,7 @@ import {
 import { nodeQuotaObstacle, reserveObstacle } from './limit-obstacles.ts';
 import { Preloads } from './preloads.ts';
 import { removingPrivate } from './private-directories.ts';
+import { ReplayQueue } from './replay-queue.ts';
 import { followForget, settleAtBoot } from './settle-tree.ts';
 import { SharedTrees } from './shared-trees.ts';
 import { TreeTaskQueue } from './tree-work.ts';
@@ -78,6 +79,7 @@ export class NodeViews implements NfsExports {
   /** Open views by the node's name, which is also the name of its private tree. */
   private readonly open = new Map<string, View>();
   private readonly work = new TreeTaskQueue();
+  private readonly replays = new ReplayQueue();
   readonly shared: SharedTrees;
 
   /** Missing image versions that were logged already, by node. */
@@ -271,7 +273,7 @@ export class NodeViews implements NfsExports {
     const client = tagClient(this.live.published.farm, node);
     return this.work.open(node.name, async () => {
       if (known !== undefined) await this.release(known);
-      const store = await this.openView(node, version, base, client);
+      const store = await this.openView(node, version, base, client, true);
       // A boot first drops the copies that the node has not changed, which a correction would make its own.
       if (!isBoot) await this.enforce(node.name, store);
     });
@@ -282,18 +284,25 @@ export class NodeViews implements NfsExports {
     if (this.isClosed) throw new NotReady(new Promise(() => {}));
   }
 
-  private async openView(node: Node, version: ImageVersion, base: Base, client: TagClient): Promise<PrivateStore> {
+  /** Nodes' calls wait for their turn, but an administrator's command does not. */
+  private async openView(
+    node: Node,
+    version: ImageVersion,
+    base: Base,
+    client: TagClient,
+    isForCall = false,
+  ): Promise<PrivateStore> {
     const { directory } = this.live;
-    const store = await runCooperatively(
-      PrivateStore.opening(
-        privateDirectory(directory, node.name),
-        base,
-        client,
-        this.privateFiles,
-        imageHistory(directory, this.images),
-      ),
-      (wait) => this.privateFiles.disk.run('change', wait, { client: node.address, uid: 0 }),
-    );
+    const replay = () => {
+      // A shutdown does not wait for all the trees in the queue.
+      if (isForCall) this.abandonCallIfClosed();
+      const history = imageHistory(directory, this.images);
+      return PrivateStore.opening(privateDirectory(directory, node.name), base, client, this.privateFiles, history);
+    };
+    const schedule = (wait: DiskWait) => this.privateFiles.disk.run('change', wait, { client: node.address, uid: 0 });
+    const store = isForCall
+      ? await this.replays.run(await this.preloads.journalBytes(node.name), replay, schedule)
+      : await runCooperatively(replay(), schedule);
     await store.catchUp();
     if (isHeld(directory)) {
       store.hold();
