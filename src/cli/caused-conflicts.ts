@@ -30,7 +30,7 @@ export async function watchForConflicts(command: Command): Promise<(() => Promis
 
 async function scanWithDetails(directory: string): Promise<Scan | string> {
   const scan = await findConflicts(directory);
-  return typeof scan === 'string' || scan.details() !== undefined ? scan : findConflicts(directory, { isFresh: true });
+  return typeof scan === 'string' || scan.details() !== undefined ? scan : findConflicts(directory, { rescan: 'all' });
 }
 
 function causedText(before: Scan | undefined, after: Scan): string {

@@ -1,16 +1,16 @@
 // Finds the conflicts of all nodes for a command. That updates the record, from which a running server takes its status.
 import { errorMessage, systemCode } from '../base/errors.ts';
 import { foldNames } from '../farm/config/host-range.ts';
-import { currentConflicts } from '../farm/conflicts/current.ts';
+import { currentConflicts, type ScanOptions } from '../farm/conflicts/current.ts';
 import type { Scan } from '../farm/conflicts/record.ts';
 import { type ConflictSummary, noConflicts } from '../farm/machines/conflict-summary.ts';
 import { builtinOverlays } from './package.ts';
 import { programFiles } from './program-files.ts';
 
 /** Returns the reason if no scan is possible, which must not fail a command that has other work. */
-export async function findConflicts(directory: string, { isFresh = false } = {}): Promise<Scan | string> {
+export async function findConflicts(directory: string, options: ScanOptions = {}): Promise<Scan | string> {
   try {
-    return await currentConflicts({ directory, builtinOverlays, programFiles: programFiles(), isFresh });
+    return await currentConflicts({ directory, builtinOverlays, programFiles: programFiles(), ...options });
   } catch (error) {
     if (systemCode(error) === undefined) throw error;
     return errorMessage(error);
@@ -21,7 +21,7 @@ export async function findConflicts(directory: string, { isFresh = false } = {})
 export async function conflictSummary(
   directory: string,
   nodes: readonly { readonly name: string }[],
-  options?: { readonly isFresh: boolean },
+  options?: ScanOptions,
 ): Promise<ConflictSummary> {
   const scan = await findConflicts(directory, options);
   if (typeof scan !== 'string') return scan.head.summary;

@@ -31,7 +31,7 @@ export class ConflictWatch {
   private head: ScanHead | undefined;
   /** The record's file and the images' current versions at the last poll. */
   private seen: { readonly record: string; readonly versions: string } | undefined;
-  private needsFreshScan = false;
+  private checksAllTrees = false;
   /** Resolves when the last change of images or overlays is scanned. */
   private changeScanned: Promise<void> = Promise.resolve();
   private treeCount = 0;
@@ -52,7 +52,7 @@ export class ConflictWatch {
   start(): void {
     this.live.onPublish(() => this.scanChange(true));
     this.timer = setInterval(() => this.polls.schedule(), pollIntervalMs).unref();
-    this.needsFreshScan = true;
+    this.checksAllTrees = true;
     this.polls.schedule();
   }
 
@@ -63,9 +63,9 @@ export class ConflictWatch {
     if (this.treeCount <= maxAwaitedTrees) await this.changeScanned;
   }
 
-  /** The stamps of a scan do not cover all that the overlays depend on, such as the server's accounts. */
-  private scanChange(isFresh: boolean): void {
-    this.needsFreshScan ||= isFresh;
+  /** `isPublished` has the overlays rendered, since they also depend on files without a stamp, such as /etc/passwd. */
+  private scanChange(isPublished: boolean): void {
+    this.checksAllTrees ||= isPublished;
     this.scans.schedule();
     this.changeScanned = this.scans.done;
   }
@@ -100,9 +100,9 @@ export class ConflictWatch {
     const { signal } = this.shutdown;
     // A farm.yaml that the server has rejected is reported already, and its correction is published.
     if (signal.aborted || this.live.isRejected || (this.treeCount === 0 && this.head === undefined)) return;
-    const isFresh = this.needsFreshScan;
-    this.needsFreshScan = false;
-    this.take(await runInWorker('scanForConflicts', { ...this.sources, isFresh }, signal));
+    const rescan = this.checksAllTrees ? 'written' : 'watched';
+    this.checksAllTrees = false;
+    this.take(await runInWorker('scanForConflicts', { ...this.sources, rescan }, signal));
     this.lastError = undefined;
   }
 

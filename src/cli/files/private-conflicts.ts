@@ -5,6 +5,7 @@ import { systemClock } from '../../base/clock.ts';
 import { errorMessage, FarmError } from '../../base/errors.ts';
 import { silentLog } from '../../base/log.ts';
 import { printable } from '../../base/printable.ts';
+import { loadFarm } from '../../farm/config/config.ts';
 import { privateDirectory } from '../../farm/config/directory.ts';
 import type { Node } from '../../farm/config/farm.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
@@ -32,6 +33,7 @@ import { builtinOverlays } from '../package.ts';
 import { programFiles } from '../program-files.ts';
 import { type JsonOption, report } from '../report.ts';
 import { decodedPath, table } from '../text.ts';
+import { checkedConflicts } from './checked-conflicts.ts';
 import { conflictDiff } from './conflict-diff.ts';
 
 const wordsArgument = `${nodesArgument}; and paths on them, which begin with a slash`;
@@ -54,7 +56,7 @@ export function conflictCommands(): readonly Command[] {
     .option('--diff', "show how the nodes' versions differ from the image's")
     .option('--json', 'output as JSON')
     .action((words: readonly string[], options: ListOptions, command: Command) =>
-      showConflicts(openFarm(farmDirectory(command)), words, options),
+      showConflicts(farmDirectory(command), words, options),
     );
   const ending = (action: TreeRequest['action'], description: string, ofConflicts: string) =>
     withExclude(new Command(action).description(description))
@@ -110,17 +112,39 @@ interface ConflictRow extends Conflict {
   readonly diff?: string;
 }
 
-function showConflicts({ farm, images }: TreeContext, words: readonly string[], options: ListOptions): void {
+type ShownConflict = Omit<ConflictRow, 'nodes'>;
+
+/** Reads a node's tree, which alone tells its differences, and where its symlinks lead. */
+function conflictsFromTree(
+  { farm, images }: TreeContext,
+  node: Node,
+  paths: readonly string[],
+  withDiff: boolean,
+): readonly ShownConflict[] {
+  const found = conflictsInRoot(farm, node, images);
+  if (found === undefined) return [];
+  return found.conflicts
+    .filter((conflict) => paths.length === 0 || isAmong(paths, conflict, found.root))
+    .map((conflict) => (withDiff ? { ...conflict, diff: conflictDiff(found.root, conflict) } : conflict));
+}
+
+async function showConflicts(directory: string, words: readonly string[], options: ListOptions): Promise<void> {
   const { names, paths } = splitWords(words);
+  const nodes = selectNodes(loadFarm(directory), names.length === 0 ? ['all'] : names, options.exclude);
+  const checked = await checkedConflicts(directory, nodes);
+  const withDiff = options.diff === true;
+  let context: TreeContext | undefined;
+  const conflictsOf = (node: Node): readonly ShownConflict[] => {
+    const known = checked.get(node.name);
+    if (known !== undefined && (known.length === 0 || (!withDiff && paths.length === 0))) return known;
+    context ??= openFarm(directory);
+    return conflictsFromTree(context, node, paths, withDiff);
+  };
   const rows = new Map<string, ConflictRow>();
-  for (const node of selectNodes(farm, names.length === 0 ? ['all'] : names, options.exclude)) {
+  for (const node of nodes) {
     try {
-      const found = conflictsInRoot(farm, node, images);
-      if (found === undefined) continue;
-      for (const conflict of found.conflicts) {
-        if (paths.length > 0 && !isAmong(paths, conflict, found.root)) continue;
-        const diff = options.diff === true ? { diff: conflictDiff(found.root, conflict) } : {};
-        const row = { path: decodedPath(conflict.path), node: conflict.node, image: conflict.image, ...diff };
+      for (const { path, node: onNode, image, diff } of conflictsOf(node)) {
+        const row = { path: decodedPath(path), node: onNode, image, ...(diff !== undefined && { diff }) };
         const key = JSON.stringify(row);
         const known = rows.get(key) ?? { ...row, nodes: [] };
         known.nodes.push(node.name);

@@ -118,7 +118,7 @@ export function doctorCommand(features: readonly Feature[]): Command {
         ...ofNodes,
         ...lackingDeviceFindings(farm, nodes),
         ...disruptionFindings(status),
-        ...conflictFindings(await conflictSummary(directory, farm.nodes, { isFresh: true })),
+        ...conflictFindings(await conflictSummary(directory, farm.nodes, { rescan: 'all' })),
         ...cpuFindings(status.cpuKinds ?? []),
         ...ofDisks,
         ...homes,

@@ -3,38 +3,45 @@ import { listDirectory } from '../../base/files/list-directory.ts';
 import { loadFeatureSettings } from '../config/features.ts';
 import { noConflicts } from '../machines/conflict-summary.ts';
 import { readRecord, type Scan, writeRecord } from './record.ts';
-import type { ScanSources } from './scan.ts';
+import type { Rescan, ScanSources } from './scan.ts';
 import { basesStamp, journalStamp, nodeOfStamp, treesDirectory, treesStamp } from './stamps.ts';
 
-export interface ScanRequest extends ScanSources {
-  /** True to scan all trees, whatever the record says. */
-  readonly isFresh?: boolean;
+export interface ScanOptions {
+  /** The default is `watched`. */
+  readonly rescan?: Rescan;
+  /** Other nodes are not scanned, and the result says nothing reliable about them. */
+  readonly only?: readonly string[];
 }
+
+export type ScanRequest = ScanSources & ScanOptions;
 
 const noScan: Scan = {
   head: { startedAt: 0, bases: '', trees: '', watched: [], summary: noConflicts },
-  details: () => ({ conflicts: [], unchecked: [] }),
+  details: () => ({ conflicts: [], unchecked: [], scanned: [] }),
 };
 
 /** Blocks while it scans. Throws `FarmError` if farm.yaml is invalid. */
-export async function currentConflicts({ isFresh = false, ...sources }: ScanRequest): Promise<Scan> {
+export async function currentConflicts({ rescan = 'watched', only, ...sources }: ScanRequest): Promise<Scan> {
   const { directory, builtinOverlays } = sources;
   const startedAt = Date.now();
   const top = treesDirectory(directory);
   const recorded = readRecord(directory);
   if (recorded === undefined && listDirectory(top).length === 0) return noScan;
   const stamps = { bases: basesStamp(directory, builtinOverlays), trees: treesStamp(directory) };
-  const isUsable = !isFresh && recorded?.head.bases === stamps.bases && recorded.head.trees === stamps.trees;
-  const written = isUsable
-    ? recorded.head.watched.filter((stamp) => stamp !== journalStamp(top, nodeOfStamp(stamp))).map(nodeOfStamp)
-    : [];
-  if (isUsable && written.length === 0) return recorded;
+  const hasSameTrees = recorded?.head.trees === stamps.trees;
+  const isUnchanged =
+    hasSameTrees &&
+    recorded.head.bases === stamps.bases &&
+    recorded.head.watched.every((stamp) => stamp === journalStamp(top, nodeOfStamp(stamp)));
+  if (rescan === 'watched' && isUnchanged) return recorded;
 
   const [{ scanTrees }] = await Promise.all([import('./scan.ts'), loadFeatureSettings()]);
-  const kept = isUsable ? recorded.details() : undefined;
-  const earlier = recorded && kept && { ...kept, watched: recorded.head.watched, outdated: new Set(written) };
-  const { watched, summary, ...details } = scanTrees(sources, earlier);
+  const { watched, summary, isComplete, ...details } = scanTrees(sources, recorded?.details(), {
+    // A tree that was restored or renamed may have conflicts although it is not watched.
+    rescan: rescan === 'watched' && !hasSameTrees ? 'written' : rescan,
+    only: only && new Set(only),
+  });
   const head = { startedAt, ...stamps, watched, summary };
-  writeRecord(directory, head, details);
+  if (isComplete) writeRecord(directory, head, details);
   return { head, details: () => details };
 }

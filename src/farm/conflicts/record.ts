@@ -1,9 +1,9 @@
 // Keeps the last scan for conflicts in state/conflicts, where commands and the server share it. It is only a cache.
-// The first line is all that the status needs. The second has every conflict, and can be long.
+// The first line is all that the status needs. The second has every conflict and every tree's stamps, and can be long.
 import { chmodSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { unlessError, WireError } from '../../base/errors.ts';
-import { nonNegative, readJson, text } from '../../base/fields.ts';
+import { flag, nonNegative, readJson, text } from '../../base/fields.ts';
 import { inner, listOf, objectSchema } from '../../base/schema.ts';
 import { stateDirectory } from '../config/directory.ts';
 import { anyText, conflictFields, readConflictSummary } from '../machines/conflict-summary.ts';
@@ -22,9 +22,22 @@ const readHead = objectSchema({
 });
 export type ScanHead = ReturnType<typeof readHead>;
 
+const readScannedTree = objectSchema({
+  node: text,
+  /** The stamp of base-stamps.ts. */
+  base: text,
+  journal: text,
+  /** The content files that the node can change without a line in the journal, and their stamp. */
+  written: listOf(all, nonNegative),
+  contents: anyText,
+  isWatched: flag,
+});
+export type ScannedTree = ReturnType<typeof readScannedTree>;
+
 const readDetails = objectSchema({
   conflicts: listOf(all, inner({ ...conflictFields, nodes: anyText })),
   unchecked: listOf(all, inner({ node: text, error: anyText })),
+  scanned: listOf(all, inner(readScannedTree)),
 });
 export type ScanDetails = ReturnType<typeof readDetails>;
 

@@ -12,7 +12,7 @@ export function statStamp({ ino, size, ctimeMs }: Stats): string {
 }
 
 /** An error is a state of the file like any other. The scan reports it. */
-function fileStamp(path: string): string {
+export function fileStamp(path: string): string {
   try {
     const stat = statSync(path, { throwIfNoEntry: false });
     return stat === undefined ? 'none' : statStamp(stat);
@@ -23,7 +23,10 @@ function fileStamp(path: string): string {
   }
 }
 
-/** Changes with what nodes would boot: farm.yaml, the overlays, the current versions, and farm itself. */
+/**
+ * Changes with farm.yaml, the overlays, the current versions, and farm itself. Only then must the overlays be rendered,
+ * to find the nodes whose base has changed (base-stamps.ts).
+ */
 export function basesStamp(directory: string, builtinOverlays: readonly string[]): string {
   const images = imagesDirectory(directory);
   const versions = listDirectory(images).flatMap((name) => {
@@ -78,6 +81,19 @@ export function stampBeforeScan(trees: string, node: string, now = Date.now()): 
     if (systemCode(error) === undefined) throw error;
     return stamp;
   }
+}
+
+/**
+ * Changes with each write to these content files of a node. After a scan, pass the time of its start: a file that was
+ * written around or since then gives a stamp that never matches.
+ */
+export function contentsStamp(trees: string, node: string, contents: readonly number[], scanStart?: number): string {
+  if (contents.length === 0) return '';
+  const paths = contents.map((content) => `${trees}/${node}/content/${content.toString(16)}`);
+  const stamp = createHash('sha256').update(paths.map(fileStamp).join('\n')).digest('base64url');
+  if (scanStart === undefined) return stamp;
+  const isBusy = (path: string) => (statSync(path, { throwIfNoEntry: false })?.ctimeMs ?? 0) > scanStart - settledMs;
+  return paths.some(isBusy) ? 'busy' : stamp;
 }
 
 export function nodeOfStamp(stamp: string): string {
