@@ -79,20 +79,20 @@ export function* parse<Entry>(
   for (let line = first; ; line++) {
     const end = text.indexOf(0x0a, at);
     if (end < 0) return;
-    const entry = parseEntry<Entry>(text.toString('utf8', at, end), `${path} line ${line}`);
+    const entry = parseEntry<Entry>(text.toString('utf8', at, end), path, line);
     if (entry instanceof FarmError) damaged(entry);
     else yield entry;
     at = end + 1;
   }
 }
 
-function parseEntry<Entry>(text: string, place: string): Entry | FarmError {
+function parseEntry<Entry>(text: string, path: string, line: number): Entry | FarmError {
   try {
     return JSON.parse(text);
   } catch (error) {
     const hint =
       'the disk or an editor damaged the file; restore it from a backup, or delete that line, which loses only one change';
-    return new FarmError('journal.damaged', `${place} is not valid JSON`, hint, error);
+    return new FarmError('journal.damaged', `${path} line ${line} is not valid JSON`, hint, error);
   }
 }
 

@@ -6,13 +6,13 @@ import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import {
   ftruncateAsync,
-  preloadDirectory,
   readFullyAsync,
   renameAsync,
   statAsync,
   unlessMissing,
   unlinkAsync,
 } from '../../base/disk/async-fs.ts';
+import { forEachName } from '../../base/disk/directory-steps.ts';
 import type { DiskQueue, JobKind } from '../../base/disk/disk-queue.ts';
 import { logsInOrder } from '../../base/disk/ordered-log.ts';
 import type { Requester } from '../../base/disk/waiting-call.ts';
@@ -21,7 +21,7 @@ import { systemCode } from '../../base/errors.ts';
 import { chownToDirectoryOwnerAsync } from '../../base/files/owner.ts';
 import { syncDirectoryAsync } from '../../base/journal/journal.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
-import { forEach, preloading, type Steps } from '../../base/steps.ts';
+import type { Steps } from '../../base/steps.ts';
 import type { Content } from '../base.ts';
 import { NumberMap } from '../large-maps.ts';
 import { ioError, OpenFiles, type WriteState } from '../open-files.ts';
@@ -273,8 +273,7 @@ export class Contents {
 
   /** Called on open: removes partial copies and reports each content number. */
   *tidy(found: (content: number) => void): Steps {
-    yield* preloading(() => preloadDirectory(this.directory));
-    yield* forEach(filesIn(this.directory), (file) => {
+    yield* forEachName(this.directory, (file) => {
       if (/^[0-9a-f]{1,13}$/.test(file)) found(Number.parseInt(file, 16));
       else rmSync(join(this.directory, file), { force: true });
     });

@@ -22,19 +22,25 @@ export class Recovery {
   }
 
   /**
-   * Finds unused contents. Eagerly checks files that were being written (for the quota) and copy-ups (which may be
-   * missing).
+   * Finds unused contents. Eagerly checks files that were being written (for the quota) and copy-ups whose content is
+   * missing.
    */
   *begin(state: PrivateState, unused: UnusedContents): Steps {
     const wanted = new NumberMap<true>();
     yield* forEach(state.objects.contents(), (content) => wanted.set(content, true));
+    const present = new NumberMap<true>();
     yield* this.contents.tidy((content) => {
+      present.set(content, true);
       if (wanted.has(content)) return;
       unused.add([content]);
       state.nextContent = Math.max(state.nextContent, content + 1);
     });
     this.firstNew = state.nextContent;
-    for (const ids of [state.written.keys(), state.objects.others.keys()]) {
+    const lost: ObjectId[] = [];
+    yield* forEach(state.objects.others.values(), ({ id, content }) => {
+      if (typeof content === 'number' && !present.has(content)) lost.push(id);
+    });
+    for (const ids of [state.written.keys(), lost]) {
       for (const id of ids) {
         const content = state.objects.get(id)?.content;
         if (typeof content === 'number') yield* preloading(() => this.contents.statAsync(content));

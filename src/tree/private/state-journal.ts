@@ -12,8 +12,8 @@ import { snapshot } from './snapshot.ts';
 /** Compact after growing by this fraction plus `growthBytes`. Appended lines replay ten times slower per file. */
 const growthFraction = 0.25;
 const growthBytes = 1 << 20;
-/** Compacted size of a file with its name, and the extra for other objects. */
-const typicalBytes = { file: 60, other: 300 };
+/** Compacted size of a file with its name, the extra for other objects, and the size of a removal with its origin. */
+const typicalBytes = { file: 60, other: 360, dropped: 220 };
 
 export class StateJournal {
   state: PrivateState;
@@ -40,10 +40,11 @@ export class StateJournal {
   private constructor(journal: Journal<readonly Change[]>, state: PrivateState) {
     this.journal = journal;
     this.state = state;
-    this.grown = Math.max(
-      0,
-      journal.size - state.objects.size * typicalBytes.file - state.objects.others.size * typicalBytes.other,
-    );
+    const compactedBytes =
+      state.objects.size * typicalBytes.file +
+      state.objects.others.size * typicalBytes.other +
+      state.dropped.size * typicalBytes.dropped;
+    this.grown = Math.max(0, journal.size - compactedBytes);
     this.journal.appendAll([]); // forces the next fdatasync(2), since an earlier process may have left unsynced lines
   }
 
