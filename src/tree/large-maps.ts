@@ -1,4 +1,5 @@
 // Sharded maps for millions of keys. A single Map rehashes all at once when it grows, blocking the event loop.
+import { randomBytes } from 'node:crypto';
 
 /** Consecutive keys that share one array, at 8 bytes per slot whether used or not. */
 const keysPerPart = 64;
@@ -84,40 +85,110 @@ function slotOf(key: number): number {
   return key & (keysPerPart - 1);
 }
 
-/** Most maps stay below this and need no hashing. */
-const maxUnshardedKeys = 4096;
-/** Hash bits that select a shard. */
-const hashBits = 8;
+/** An open-addressing table with linear probing (Knuth, TAOCP volume 3, 6.4). A hash may occur more than once. */
+class HashTable<Value> {
+  size = 0;
+  private hashes = new Int32Array(16);
+  private values: (Value | undefined)[] = new Array(16).fill(undefined);
 
-/** For string keys. */
-export class TextMap<Value> {
-  private readonly whole = new Map<string, Value>();
-  private parts: readonly Map<string, Value>[] | undefined;
-
-  get(key: string): Value | undefined {
-    return this.mapOf(key).get(key);
+  find(hash: number, isWanted: (value: Value) => boolean): Value | undefined {
+    return this.values[this.slotOf(hash, isWanted)];
   }
 
-  set(key: string, value: Value): void {
-    this.mapOf(key).set(key, value);
-    if (this.whole.size <= maxUnshardedKeys) return;
-    this.parts = Array.from({ length: 2 ** hashBits }, () => new Map());
-    for (const [known, knownValue] of this.whole) this.mapOf(known).set(known, knownValue);
-    this.whole.clear();
+  add(hash: number, value: Value): void {
+    if (this.size >= this.values.length * maxLoad) this.grow();
+    const slot = this.slotOf(hash, never);
+    this.hashes[slot] = hash;
+    this.values[slot] = value;
+    this.size += 1;
   }
 
-  delete(key: string): void {
-    this.mapOf(key).delete(key);
+  /** Moves later entries into the gap, since a search ends at the first empty slot. */
+  delete(hash: number, value: Value): void {
+    const { hashes, values } = this;
+    const mask = values.length - 1;
+    let gap = this.slotOf(hash, (other) => other === value);
+    if (values[gap] === undefined) return;
+    for (let slot = (gap + 1) & mask; values[slot] !== undefined; slot = (slot + 1) & mask) {
+      const moved = hashes[slot] ?? 0;
+      if (((slot - moved) & mask) < ((slot - gap) & mask)) continue;
+      hashes[gap] = moved;
+      values[gap] = values[slot];
+      gap = slot;
+    }
+    values[gap] = undefined;
+    this.size -= 1;
   }
 
-  private mapOf(key: string): Map<string, Value> {
-    return this.parts?.[hash(key) >>> (32 - hashBits)] ?? this.whole;
+  /** Returns the slot of the wanted value, or else the empty one that ends the search. */
+  private slotOf(hash: number, isWanted: (value: Value) => boolean): number {
+    const mask = this.values.length - 1;
+    for (let slot = hash & mask; ; slot = (slot + 1) & mask) {
+      const value = this.values[slot];
+      if (value === undefined || (this.hashes[slot] === hash && isWanted(value))) return slot;
+    }
+  }
+
+  private grow(): void {
+    const { hashes, values } = this;
+    this.hashes = new Int32Array(2 * values.length);
+    this.values = new Array(2 * values.length).fill(undefined);
+    this.size = 0;
+    for (const [slot, value] of values.entries()) if (value !== undefined) this.add(hashes[slot] ?? 0, value);
+  }
+
+  *entries(): Iterable<readonly [hash: number, value: Value]> {
+    for (const [slot, value] of this.values.entries()) if (value !== undefined) yield [this.hashes[slot] ?? 0, value];
   }
 }
 
-/** FNV-1a, 32 bits. */
-function hash(text: string): number {
-  let sum = 0x811c_9dc5 | 0;
-  for (let at = 0; at < text.length; at++) sum = Math.imul(sum ^ text.charCodeAt(at), 0x0100_0193);
-  return sum;
+const maxLoad = 0.8;
+const never = () => false;
+
+/** Most indexes stay below this, and have one table. */
+const maxUnshardedKeys = 16_384;
+/** Hash bits that select a shard. */
+const shardBits = 8;
+
+/** Finds values by a text. It stores only hashes, which saves memory, so the values must know their texts. */
+export class TextIndex<Value> {
+  private whole = new HashTable<Value>();
+  private shards: HashTable<Value>[] | undefined;
+
+  /** `hasKey` tells the wanted value from those whose keys only have the same hash. */
+  find(key: string, hasKey: (value: Value) => boolean): Value | undefined {
+    const hash = hashOf(key);
+    return this.tableOf(hash).find(hash, hasKey);
+  }
+
+  add(key: string, value: Value): void {
+    const hash = hashOf(key);
+    this.tableOf(hash).add(hash, value);
+    if (this.shards !== undefined || this.whole.size <= maxUnshardedKeys) return;
+    this.shards = Array.from({ length: 2 ** shardBits }, () => new HashTable());
+    for (const [known, knownValue] of this.whole.entries()) this.tableOf(known).add(known, knownValue);
+    this.whole = new HashTable();
+  }
+
+  delete(key: string, value: Value): void {
+    const hash = hashOf(key);
+    this.tableOf(hash).delete(hash, value);
+  }
+
+  private tableOf(hash: number): HashTable<Value> {
+    return this.shards?.[hash >>> (32 - shardBits)] ?? this.whole;
+  }
+}
+
+/** A node chooses its names, and must not be able to give them all one hash. */
+const hashSeed = randomBytes(4).readInt32BE(0);
+
+/** FNV-1a, with a shift that lets the high bits reach the low ones, which select the slot. */
+function hashOf(text: string): number {
+  let sum = hashSeed;
+  for (let at = 0; at < text.length; at++) {
+    sum = Math.imul(sum ^ text.charCodeAt(at), 0x0100_0193);
+    sum ^= sum >>> 15;
+  }
+  return Math.imul(sum, 0x9e37_79b1);
 }

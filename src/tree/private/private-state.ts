@@ -9,7 +9,7 @@ import { IdAllocator } from './id-allocator.ts';
 import { PrivateNames } from './private-names.ts';
 import { PrivateObjects } from './private-objects.ts';
 import type { PrivateObject } from './rows.ts';
-import { fileColumns, readRow } from './rows.ts';
+import { fileColumns, fromDeltas, readRow } from './rows.ts';
 import { SillyRenames } from './silly-renames.ts';
 
 /** Allocated content bytes, and the number of objects created or with copied-up data. */
@@ -168,11 +168,10 @@ export class PrivateState {
     idDeltas: readonly number[],
     cookieDeltas: readonly number[],
   ): void {
-    for (let at = 0, id = 0, cookie = 0; at < names.length; at++) {
-      id += idDeltas[at] ?? 0;
-      cookie += cookieDeltas[at] ?? 0;
-      this.setName(directory, names[at] ?? '', id, cookie);
-    }
+    const cookies = fromDeltas(cookieDeltas);
+    this.namesIn(directory).setAll(names, fromDeltas(idDeltas), cookies);
+    for (const name of names) this.leftOpen.onNameAdded(directory, name);
+    for (const cookie of cookies) this.nextCookie = Math.max(this.nextCookie, cookie + 1);
   }
 
   private namesIn(directory: ObjectId): PrivateNames {

@@ -103,7 +103,7 @@ function* countNames(
     };
     yield* forEach(entries.whiteouts, hide);
     for (const run of entries.runs) {
-      run.names.forEach(hide);
+      if (below !== undefined) run.names.forEach(hide);
       for (const id of run.ids.filter(needsCheck)) count(directory, id, 1);
       yield;
     }

@@ -64,7 +64,7 @@ export function writeRow(rows: Float64Array, at: number, file: OwnFile): void {
   rows[at + 14] = file.ctime.seconds;
 }
 
-export function readRow(rows: Float64Array, at: number): OwnFile {
+export function readRow(rows: ArrayLike<number>, at: number): OwnFile {
   const column = (index: number) => rows[at + index] ?? 0;
   return {
     id: column(0),
@@ -91,6 +91,15 @@ export function toDeltas(rows: ArrayLike<number>, columns: number): readonly num
   for (let at = 0; at < rows.length; at++)
     deltas.push((rows[at] ?? 0) - (at < columns ? 0 : (rows[at - columns] ?? 0)));
   return deltas;
+}
+
+/** The inverse of `toDeltas` for one column. */
+export function fromDeltas(deltas: readonly number[]): readonly number[] {
+  let sum = 0;
+  return deltas.map((delta) => {
+    sum += delta;
+    return sum;
+  });
 }
 
 /** Validates complete delta-encoded integer rows whose first `unsigned` columns are non-negative. */
