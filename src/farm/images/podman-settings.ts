@@ -2,7 +2,7 @@
 import { type Base, resolveBasePath } from '../../tree/base.ts';
 import type { OverlayFile } from '../../tree/graft.ts';
 
-const builtinTemplate = /\/templates\/root\/usr\/share\/containers\/[^/]+$/;
+const builtinTemplate = /\/templates\/root\/usr\/share\/containers\//;
 
 export function withoutUnusedPodmanSettings(files: readonly OverlayFile[], image: Base): readonly OverlayFile[] {
   const hasPodman = ['usr/bin/podman', 'usr/local/bin/podman'].some((path) => resolveBasePath(image, path));

@@ -98,6 +98,14 @@ it('puts layers on the first scratch disk, and otherwise into /tmp', () => {
   expect(places).toEqual(['/fast/containers-$UID', '/tmp/containers-$UID']);
 });
 
+it("resets root's directories for users, in a file that only newer versions of Podman read", () => {
+  const path = 'usr/share/containers/storage.rootless.conf.d/00-farm.conf';
+  expect(rendered(path, [1000])[0]).toMatch(/^runroot = ""\ngraphroot = ""\n$/m);
+  expect(rendered('usr/share/containers/storage.conf', [1000])[0]).toMatch(
+    /^runroot = "\/run\/.*\ngraphroot = "\/var\//m,
+  );
+});
+
 it('has doctor say what keeps users from running Podman', () => {
   const farm = farmOf([1000]);
   const warnings = () =>
