@@ -129,13 +129,18 @@ function slurmAccount(context: Context): Files {
   return edited(context.root, 'etc/passwd', (text) => (`\n${text}`.includes(`\n${nameAndId}`) ? text : line + text));
 }
 
-const networkManagerUnit = `# NetworkManager must never run without the file that keeps it away from the root's interface.
+function networkManagerUnit(reserveCommand: string): string {
+  return `# NetworkManager must never run without the file that keeps it away from the root's interface.
+# It waits for udev to announce each NIC, and mounts wait for it, so udev's scan cannot be left until after the boot.
 [Unit]
-After=farm-boot-interface.service
+Wants=systemd-udev-trigger.service
+After=systemd-udev-trigger.service farm-boot-interface.service
 
 [Service]
-ExecStartPre=+/usr/bin/env FARM_NETWORK=NetworkManager /usr/lib/farm/network reserve
+ExecStartPre=+/usr/bin/env FARM_NETWORK=NetworkManager /usr/lib/farm/network ${reserveCommand}
+TimeoutStartSec=10min
 `;
+}
 
 const farmNetworkUnit = `[Unit]
 Wants=farm-boot-interface.service NetworkManager.service
@@ -146,9 +151,11 @@ Environment=FARM_NETWORK=NetworkManager
 `;
 
 function networkManager({ root }: Context): Files {
-  if (traits.networkServiceOf(root) !== 'NetworkManager') return [];
+  if (!traits.hasNetworkManager(root)) return [];
+  const dropIn = `${units}/NetworkManager.service.d/farm.conf`;
+  if (traits.networkServiceOf(root) !== 'NetworkManager') return [textFile(dropIn, networkManagerUnit('reserve all'))];
   return [
-    textFile(`${units}/NetworkManager.service.d/farm.conf`, networkManagerUnit),
+    textFile(dropIn, networkManagerUnit('reserve')),
     textFile(`${units}/farm-network.service.d/network-manager.conf`, farmNetworkUnit),
   ];
 }

@@ -196,7 +196,12 @@ export function hostKeyGroup(root: RootView): number | undefined {
 /** Returns the service that sets up `interfaces`. */
 export function networkServiceOf(root: RootView): 'systemd-networkd' | 'NetworkManager' | undefined {
   if (findInSystemd(root, 'systemd-networkd') !== undefined) return 'systemd-networkd';
-  return hasProgram(root, 'NetworkManager') && hasProgram(root, 'nmcli') ? 'NetworkManager' : undefined;
+  return hasNetworkManager(root) && hasProgram(root, 'nmcli') ? 'NetworkManager' : undefined;
+}
+
+/** Distributions start NetworkManager once it is installed, also where systemd-networkd sets up `interfaces`. */
+export function hasNetworkManager(root: RootView): boolean {
+  return hasProgram(root, 'NetworkManager');
 }
 
 const timeUnits = wantsPattern('chronyd?|systemd-timesyncd|ntpd?|ntpsec|ntpd-rs|openntpd|phc2sys|timemaster');

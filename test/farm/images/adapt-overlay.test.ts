@@ -39,8 +39,6 @@ it("a Debian root gets nothing else, also with Debian's Slurm and chrony", async
     ...slurmIn('usr/lib/x86_64-linux-gnu/slurm-wlm', '24.11.5'),
     'etc/passwd': 'root:x:0:0::/root:/bin/bash\nslurm:x:64030:64030::/nonexistent:/bin/false\n',
     'etc/chrony/chrony.conf': 'sourcedir /etc/chrony/sources.d\n',
-    'usr/sbin/NetworkManager': '',
-    'usr/bin/nmcli': '',
   };
   expect(await changes(files)).toEqual({});
 });
@@ -135,4 +133,11 @@ it('NetworkManager is kept from the boot interface where it is the only network 
   expect((await changes(rocky9))['etc/systemd/system/NetworkManager.service.d/farm.conf']?.text).toContain(
     '/usr/lib/farm/network reserve',
   );
+});
+
+it('NetworkManager beside systemd-networkd gets its NICs from udev at once, and leaves `interfaces` to networkd', async () => {
+  const found = await changes({ ...debian, 'usr/sbin/NetworkManager': '', 'usr/bin/nmcli': '' });
+  const path = 'etc/systemd/system/NetworkManager.service.d/farm.conf';
+  expect(Object.keys(found)).toEqual([path]);
+  expect(found[path]?.text).toMatch(/^Wants=systemd-udev-trigger.service$.*network reserve all$/ms);
 });
