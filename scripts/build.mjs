@@ -71,6 +71,9 @@ const mosrun = packMosrun(readFileSync(join(top, 'src/agent/tools/mosrun'), 'lat
 writeFileSync(join(top, 'dist/agent/mosrun'), mosrun, { encoding: 'latin1', mode: 0o755 });
 const missing = compileC('deputy', join(top, 'dist/agent/farm-deputy'));
 if (missing !== undefined) console.warn(`farm: without farm-deputy, only self-contained jobs migrate: ${missing}`);
+const noLibrary = compileC('criu', join(top, 'dist/agent/farm-criu.so'), ['-O2', '-shared', '-fPIC', '-s']);
+if (noLibrary !== undefined)
+  console.warn(`farm: without farm-criu.so, CRIU 4.1 cannot save IP sockets on Linux 6.16 and later: ${noLibrary}`);
 mkdirSync(join(top, 'dist/initramfs'));
 const noPack = compileC('pack', join(top, 'dist/initramfs/farm-pack'));
 if (noPack !== undefined) console.warn(`farm: without farm-pack, every node boots from the server alone: ${noPack}`);

@@ -1,4 +1,4 @@
-// Compiles the C programs in src/helpers/. They are static, because they run on the nodes, whose libraries may be older.
+// Compiles the C programs in src/helpers/. By default they are static, because the nodes' libraries may be older.
 import { spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 const compilers = ['x86_64-linux-gnu-gcc', 'gcc', 'cc'];
 
 /** The libraries of each program, by its directory. Each has a header of its name. */
-const libraries = { deputy: ['sodium'], pack: ['sodium', 'zstd'] };
+const libraries = { criu: [], deputy: ['sodium'], pack: ['sodium', 'zstd'] };
 
 export const librariesNotice = `
 agent/farm-deputy and initramfs/farm-pack are linked with libsodium (ISC license) and the GNU C Library (LGPL 2.1 or

@@ -108,7 +108,7 @@ function program(share) {
   }).trim();
   mkdirSync(share, { recursive: true });
   execFileSync('tar', ['-xzf', join(work, packed), '-C', share, '--strip-components=1', '--no-same-owner']);
-  for (const path of ['dist/agent/farm-deputy', 'dist/initramfs/farm-pack'])
+  for (const path of ['dist/agent/farm-criu.so', 'dist/agent/farm-deputy', 'dist/initramfs/farm-pack'])
     if (!existsSync(join(share, path))) throw new Error(`${path} was not compiled; npm run build says why`);
 }
 
@@ -156,9 +156,13 @@ function overrides(root) {
   const tags = [
     ...(hasNode ? [] : ['arch-independent-package-contains-binary-or-object']),
     'arch-dependent-file-in-usr-share',
-    'statically-linked-binary',
   ];
-  const lines = ['farm-deputy', 'farm-pack'].flatMap((program) => tags.map((tag) => `farm: ${tag} *${program}*\n`));
+  const lines = [
+    ...['farm-deputy', 'farm-pack'].flatMap((program) =>
+      [...tags, 'statically-linked-binary'].map((tag) => `farm: ${tag} *${program}*\n`),
+    ),
+    ...tags.map((tag) => `farm: ${tag} *farm-criu.so*\n`),
+  ];
   if (hasNode) lines.push(...nodeOverrides().map((override) => `farm: ${override}\n`));
   write(join(root, 'usr/share/lintian/overrides/farm'), lines.join(''));
 }

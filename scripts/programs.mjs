@@ -62,7 +62,8 @@ try {
   run('pyflakes3', placesOf('python'));
   const sources = ['bench', 'src', 'test'].flatMap(filesBelow).filter((place) => /\.[ch]$/.test(place));
   checkFormat(sources.map((place) => join(top, place)));
-  for (const program of ['deputy', 'pack']) run('cppcheck', [...cppcheckOptions, join(top, 'src/helpers', program)]);
+  for (const program of ['criu', 'deputy', 'pack'])
+    run('cppcheck', [...cppcheckOptions, join(top, 'src/helpers', program)]);
 } finally {
   rmSync(work, { recursive: true });
 }

@@ -21,9 +21,12 @@ const toolNames: readonly string[] = [
 ];
 
 const deputyName = 'farm-deputy';
+const criuLibraryName = 'farm-criu.so';
 
 /** Returns false if farm was installed without a C compiler. */
 export const hasDeputyProgram = (): boolean => existsSync(join(agentDirectory, deputyName));
+
+export const hasCriuLibrary = (): boolean => existsSync(join(agentDirectory, criuLibraryName));
 
 export function programFiles(): readonly OverlayFile[] {
   const common = { mode: 0o755, uid: 0, gid: 0 };
@@ -40,7 +43,8 @@ export function programFiles(): readonly OverlayFile[] {
     });
   const names = [...links('start', toolNames), ...links('mosrun', mosrunNames)];
   const scripts = ['farm-agent.mjs', 'farm-files.cjs', 'farm-tools.mjs', 'mosrun'];
-  const programs = [...scripts, ...(hasDeputyProgram() ? [deputyName] : [])];
+  const compiled = [deputyName, criuLibraryName].filter((name) => existsSync(join(agentDirectory, name)));
+  const programs = [...scripts, ...compiled];
   return [...programs.map((name) => ({ ...common, ...bundled(name) })), ...names];
 }
 

@@ -70,6 +70,7 @@ describe('installed by npm', () => {
   it('has each program once, as a bundle', () => {
     expect(filesOf(installed, 'dist', /^(?!parts\/[\w-]+\.js$)/)).toEqual([
       'agent/farm-agent.mjs',
+      'agent/farm-criu.so',
       'agent/farm-deputy',
       'agent/farm-files.cjs',
       'agent/farm-snapshot.cjs',

@@ -58,6 +58,14 @@ describe('a checkpoint of an ordinary job', { timeout: 60_000 }, () => {
     expect(await run(`${away}; job restart $P; kill $P; wait $P; echo $?`)).toBe(`done\n${rewound}143\n`);
   });
 
+  // Linux 6.16 refuses an option that CRIU 4.1 reads from every socket.
+  test("saves an IP socket, and keeps a UNIX socket's SO_PASSCRED", async () => {
+    const open = 'socket U, 2, 2, 0 and socketpair A, B, 1, 1, 0 and setsockopt A, 1, 16, 1';
+    const show = 'print -S U ? "socket " : "", unpack("i", getsockopt A, 1, 16), "\\n"';
+    const step = `if ($step == 1) { ${open} or die } elsif ($step == 3) { ${show} }`;
+    expect(await run(`mosrun steps '${step}' | cat & rewind; wait; ran`)).toBe(`${rewound}socket 1\n4 steps\n`);
+  });
+
   test('does not wake it', async () => {
     const program = `symlink $$, "at1"; sleep 1000; print "woken\\n"`;
     const said = await run(

@@ -101,7 +101,7 @@ export async function startNativeNodes(options: NativeOptions = {}): Promise<Nat
   copyFileSync(join(shared, 'bin', 'mosrun'), join(shared, 'mosrun'));
   mkdirSync(join(shared, 'checkpoints'));
   await bundle(pathToFileURL(join(top, 'test/support/native-agent.ts')), join(shared, 'agent.mjs'));
-  copyFileSync(join(top, 'dist/agent/farm-deputy'), join(shared, 'farm-deputy'));
+  for (const name of ['farm-criu.so', 'farm-deputy']) copyFileSync(join(top, 'dist/agent', name), join(shared, name));
   if (options.seal !== undefined) writeFileSync(join(shared, 'seal.json'), JSON.stringify(options.seal));
   const groups = join(cgroupsTop(), `farm-native-${process.pid}`);
   const events: Line[] = [];

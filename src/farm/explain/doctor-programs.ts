@@ -20,6 +20,15 @@ export const missingDeputyFinding: Finding = {
   hint: `run ${installCommand('gcc', 'libc6-dev', 'libsodium-dev')}, and install farm again`,
 };
 
+export const missingCriuLibraryFinding: Finding = {
+  check: 'farm-criu.so',
+  state: 'warn',
+  message:
+    'farm-criu.so was not compiled when farm was installed, so on Linux 6.16 and later, a job with an IP socket ' +
+    'needs CRIU 4.2 for its checkpoints and self-contained moves',
+  hint: `run ${installCommand('gcc', 'libc6-dev')}, and install farm again`,
+};
+
 export const missingPackFinding: Finding = {
   check: 'farm-pack',
   state: 'warn',

@@ -5,7 +5,7 @@ import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorMessage, ignoreGone } from '../../../base/errors.ts';
 import { isInForeground, statOf } from '../proc/processes.ts';
-import { commonCriuOptions } from '../self-contained/criu/criu.ts';
+import { commonCriuOptions, dumpEnvironment } from '../self-contained/criu/criu.ts';
 import { criuError } from '../self-contained/criu/criu-log.ts';
 import { patchImages } from '../self-contained/criu/patch-images.ts';
 import {
@@ -38,6 +38,8 @@ export async function dumpTree(tree: FrozenTree, found: Survey, directory: strin
   const options = ['--shell-job', '--leave-running', '--freeze-cgroup', tree.cgroup.path, ...external];
   try {
     await tree.run(
+      'env',
+      ...Object.entries(dumpEnvironment()).map(([name, value]) => `${name}=${value}`),
       'criu',
       'dump',
       ...commonCriuOptions,

@@ -22,6 +22,12 @@ const knownErrors: readonly { readonly line: RegExp; readonly message: string; r
     hint: 'close the connection, or start it with mosrun -h',
   },
   {
+    // SOL_SOCKET, and SO_PASSCRED or SO_PASSSEC.
+    line: /^Can't get 1:(?:16|34) opt/,
+    message: "it has an IP socket, which this image's CRIU cannot save on Linux 6.16 or later",
+    hint: 'use an image with CRIU 4.2, or install farm again with a C compiler (farm docs images/building#a-newer-kernel)',
+  },
+  {
     line: /^(?:inet|sk unix|unix): /,
     message: 'it has a socket that ends outside of the job',
     hint: 'close it, or start the job with mosrun -h',

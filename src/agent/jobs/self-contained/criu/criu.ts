@@ -2,6 +2,7 @@
 
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { existsSync } from 'node:fs';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { Socket } from 'node:net';
 import { dirname, join } from 'node:path';
@@ -49,6 +50,15 @@ function boundMounts(places: EnginePaths, spec: JobSpec, root: string): readonly
   ]);
 }
 
+/**
+ * Returns the environment of `criu dump`, which preloads src/helpers/criu/socket-options.c. The library lies beside the
+ * agent, unless farm was installed without a C compiler.
+ */
+export function dumpEnvironment(): Readonly<Record<string, string>> {
+  const library = join(dirname(process.argv[1] ?? ''), 'farm-criu.so');
+  return existsSync(library) ? { LD_PRELOAD: library } : {};
+}
+
 export interface DumpOptions {
   /** Existing directory for the images. */
   readonly directory: string;
@@ -94,7 +104,8 @@ export async function startDumper(
   await group.create();
   setWeight(dirname(group.path), highestPriorityNice);
   const argv = ['-c', shellProgram(criuDump), 'farm-dump', group.path, ...args, '-o', 'criu.log'];
-  const { child, ended } = startCriu('sh', argv, ['pipe', 'pipe', 'pipe', pages === undefined ? 'ignore' : 'pipe']);
+  const stdio: StdioOptions = ['pipe', 'pipe', 'pipe', pages === undefined ? 'ignore' : 'pipe'];
+  const { child, ended } = startCriu('sh', argv, stdio, dumpEnvironment());
   const end = async (): Promise<void> => {
     await group.kill();
     await group.remove();
@@ -243,9 +254,9 @@ interface CriuProcess {
   readonly ended: Promise<{ readonly status: string; readonly said: string }>;
 }
 
-function startCriu(command: string, args: readonly string[], stdio: StdioOptions): CriuProcess {
+function startCriu(command: string, args: readonly string[], stdio: StdioOptions, env = {}): CriuProcess {
   const output: Buffer[] = [];
-  const child = spawn(command, args, { stdio, env: { PATH: systemPath } });
+  const child = spawn(command, args, { stdio, env: { ...env, PATH: systemPath } });
   for (const stream of [child.stdout, child.stderr]) stream?.on('data', (chunk: Buffer) => output.push(chunk));
   const ended = exitOf(child).then((status) => ({ status, said: String(Buffer.concat(output)) }));
   ended.catch(() => {}); // `expectSuccess` rethrows
