@@ -22,6 +22,22 @@ packages:
   - netbase      # mount.nfs looks tcp up in its /etc/protocols
   - libnss-systemd   # for `users` of farm.yaml (farm docs decisions/overlays)
   - openssh-server   # for farm ssh and farm cp
+  - openssh-client   # for ssh between nodes
+
+  # farm's programs on the nodes call these too. They are named so that they stay when other packages stop depending on them.
+  - systemd
+  - libkmod2     # systemd and udev load drivers with it
+  - rpcbind      # for rpc.statd
+  - openssh-sftp-server
+  - login
+  - passwd
+  - libpam-modules
+  - mount
+  - util-linux
+  - hostname
+  - perl-base
+  - mawk
+  - tzdata
 
 # Unpacked, not installed: a node boots with farm's initramfs, not with one built by the package's scripts.
 kernel: linux-image-amd64

@@ -6,7 +6,9 @@ suite: trixie
 # base: packages              default; or busybox: a static busybox, on which packages are unpacked, not installed (see minimal.yaml)
 # distribution: debian        default; or ubuntu
 # mirror: http://ftp.de.debian.org/debian     default: the Debian mirror this server uses itself, else deb.debian.org
+# updates: none               does without SUITE-updates; or the address of a mirror that has it; default: the mirror
 # security: http://mirror.lan/debian-security  a copy of the archive of security fixes, or none; default: the distribution's own, on the internet
+# accept_expired: true        takes archives whose date of expiry has passed, such as an offline copy; signatures are still checked; default: false
 # components: [main, non-free-firmware]      default: main; the other for firmware-amd-graphics and the like (farm docs images/building)
 # keyring: ./site-archive-keyring.gpg         the mirror's keys; default: those of the distribution, in /usr/share/keyrings
 # repositories: { acme: { url: https://apt.example.org/debian, suite: stable, components: [main], key: ./acme.asc } }   (farm docs images/software)
@@ -35,11 +37,27 @@ packages:
   - systemd-timesyncd   # takes the time from the server
   - netbase      # mount.nfs looks tcp up in its /etc/protocols
   - openssh-server   # for farm ssh and farm cp
+  - openssh-client   # for ssh between nodes
   - nbd-client   # these three for `swap` of farm.yaml (farm docs nodes/memory)
   - dmsetup
   - nbdkit
   - systemd-repart   # these two for `disks` of farm.yaml (farm docs nodes/storage)
   - e2fsprogs
+
+  # farm's programs on the nodes call these too. They are named so that they stay when other packages stop depending on them.
+  - systemd
+  - libkmod2     # systemd and udev load drivers with it
+  - rpcbind      # for rpc.statd
+  - openssh-sftp-server
+  - login
+  - passwd
+  - libpam-modules
+  - mount
+  - util-linux
+  - hostname
+  - perl-base
+  - mawk
+  - tzdata
 
 # Unpacked, not installed: a node boots with farm's initramfs, not with one built by the package's scripts. Others are linux-image-cloud-amd64,
 # smaller, for virtual machines; linux-image-rt-amd64; or a version, such as linux-image-6.12.90+deb13-amd64.

@@ -22,6 +22,22 @@ packages:
   - netbase
   - libnss-systemd   # for `users` of farm.yaml (farm docs decisions/overlays)
   - openssh-server   # for farm ssh and farm cp
+  - openssh-client   # for ssh between nodes
+
+  # farm's programs on the nodes call these too. They are named so that they stay when other packages stop depending on them.
+  - systemd
+  - libkmod2     # systemd and udev load drivers with it
+  - rpcbind      # for rpc.statd
+  - openssh-sftp-server
+  - login
+  - passwd
+  - libpam-modules
+  - mount
+  - util-linux
+  - hostname
+  - perl-base
+  - mawk
+  - tzdata
 
 # For virtual machines, linux-image-virtual is smaller: it lacks most drivers of network cards.
 kernel: linux-image-generic

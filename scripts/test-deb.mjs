@@ -74,7 +74,7 @@ async function test({ suite, options, node }) {
     `--customize-hook=unshare --net chroot "$1" env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root sh /root/check ${node}`,
     suite,
     '/dev/null',
-    ...sourceLines('debian', suite, hostMirror('debian'), [], undefined),
+    ...sourceLines({ distribution: 'debian', suite }, hostMirror('debian')),
   ]);
   console.log(`the package works on a clean ${suite}`);
 }

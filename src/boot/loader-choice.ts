@@ -22,6 +22,21 @@ const autoLoaderOrder: Readonly<Record<BootableFirmware, readonly [string, ...st
   'efi-x64': ['snponly.efi', 'shimx64.efi', 'ipxe.efi'],
 };
 
+/** The file that a loader fetches next, and cannot work without. */
+const secondStages: Readonly<Record<string, string>> = { 'pxelinux.0': 'ldlinux.c32', 'shimx64.efi': 'grubx64.efi' };
+
+/** Returns those of the `missing` files of an image that the loader `file` needs. */
+function missingParts(file: string, missing: readonly string[]): readonly string[] {
+  return missing.filter((name) => name === file || name === secondStages[file]);
+}
+
+/** Returns those of the `missing` files of an image that an explicit choice needs, for BIOS or UEFI. */
+export function missingForChoice(choice: LoaderChoice, missing: readonly string[]): readonly string[] {
+  return Object.values(loaderFiles).flatMap(({ [choice]: file }) =>
+    file === undefined ? [] : missingParts(file, missing),
+  );
+}
+
 /** True for the name of a file that a firmware gets as its loader. */
 export function isLoaderFile(file: string): boolean {
   return Object.values(loaderFiles).some((files) => Object.values(files).includes(file));
@@ -61,14 +76,19 @@ export function needsOurIpxe({ firmware, gpxe, features }: BootClient): boolean 
   return firmware === 'bios' && (gpxe === true || (features.size > 0 && !features.has('bzimage')));
 }
 
-/** Returns a file name in loaders/. `failedBoots` counts consecutive boots that did not reach the kernel. */
+/**
+ * Returns a file name in loaders/. `failedBoots` counts consecutive boots that did not reach the kernel. `auto` passes
+ * over the files that are `missing` from the image.
+ */
 export function loaderFor(
   firmware: BootableFirmware,
   choice: LoaderChoice,
   failedBoots: number,
   autoShim = true,
+  missing: readonly string[] = [],
 ): string {
   const all = autoLoaderOrder[firmware];
-  const order = autoShim ? all : all.filter((file) => file !== loaderFiles[firmware].shim);
+  const allowed = autoShim ? all : all.filter((file) => file !== loaderFiles[firmware].shim);
+  const order = allowed.filter((file) => missingParts(file, missing).length === 0);
   return loaderFiles[firmware][choice] ?? order[failedBoots % order.length] ?? all[0];
 }

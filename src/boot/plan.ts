@@ -45,6 +45,8 @@ export interface BootPlan {
   readonly loader: LoaderChoice;
   /** Whether `auto` tries shim; true by default. */
   readonly autoShim?: boolean | undefined;
+  /** The files that the image's loaders/ lacks. */
+  readonly missingLoaders?: readonly string[] | undefined;
   readonly action: BootAction;
   /** Default: `firmware`. */
   readonly localBoot?: LocalBoot | undefined;
@@ -96,7 +98,7 @@ export function nextBoot(client: BootClient, plan: BootPlan): BootFile | Nothing
   if (loader === 'uboot') return nothing('U-Boot cannot start a kernel for x86-64');
   if (needsNetBootImage(client)) return byTftp(nbiPath(plan.node));
   // Use the full path, so the loader finds its other files whichever DHCP server assigned the address.
-  const path = loaderPath(loaderFor(firmware, plan.loader, plan.failedBoots ?? 0, plan.autoShim));
+  const path = loaderPath(loaderFor(firmware, plan.loader, plan.failedBoots ?? 0, plan.autoShim, plan.missingLoaders));
   return client.http ? { kind: 'url', url: `${httpBase(plan)}${path}` } : byTftp(path);
 }
 

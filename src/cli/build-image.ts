@@ -7,6 +7,7 @@ import { loadFarm } from '../farm/config/config.ts';
 import { imagesDirectory } from '../farm/config/directory.ts';
 import { featureSettings } from '../farm/config/features.ts';
 import { imageSecretFindings } from '../farm/explain/images/image-secrets.ts';
+import { missingLoaderWarnings } from '../farm/images/missing-loaders.ts';
 import { recipeIn } from '../farm/images/own-recipes.ts';
 import { idsForBuild, recordIds } from '../farm/images/recorded-ids.ts';
 import { findVersion } from '../farm/images/stored-images.ts';
@@ -86,6 +87,7 @@ export async function buildWithProgress(farm: string, recipe: string, sign = fal
           hint: 'build again with a mirror: that has the component non-free-firmware, or set nic_firmware: false in the recipe',
         },
       ]);
+    printWarnings(missingLoaderWarnings(image.missingLoaders));
     if (image.losingCapabilities.length > 0)
       progress.done(
         `note: ${lostCapabilitiesMessage(image.losingCapabilities)}; for what to do, see: farm docs images/software`,

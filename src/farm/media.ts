@@ -17,6 +17,7 @@ import { FarmError } from '../base/errors.ts';
 import { removeTree } from '../base/files/remove-tree.ts';
 import { canBuildImages, installCommand } from '../base/installed/packages.ts';
 import { run } from '../base/processes.ts';
+import { missingForChoice } from '../boot/loader-choice.ts';
 import { fullImageMediumMenus, mediaFiles, mediaMenu, mediaScript } from '../boot/media.ts';
 import { unpackInitramfs } from '../image/boot/initramfs-compression.ts';
 import { imagesDirectory } from './config/directory.ts';
@@ -204,6 +205,14 @@ async function wholeDisc(farm: Farm, { server }: Network, profile: Profile): Pro
     version,
     root,
   });
+  const hasShim = mediumHasShim(farm, profile);
+  const missing = missingForChoice(hasShim ? 'shim' : 'grub', images.missingLoaders(version) ?? []);
+  if (missing.length > 0)
+    throw new FarmError(
+      'media.loader',
+      `image ${version} lacks ${missing.join(', ')}, which the medium needs for UEFI`,
+      'make the medium for a profile with another image (farm docs images/building#missing-loaders)',
+    );
   // GRUB reads its menu from the disc on a CD, but from the EFI partition on a USB stick. Debian's looks in /grub, and
   // those of Red Hat and SUSE beside themselves. SUSE's shim asks for grub.efi.
   const menus = { 'grub/grub.cfg': grub, 'EFI/BOOT/grub.cfg': grub };
@@ -217,7 +226,7 @@ async function wholeDisc(farm: Farm, { server }: Network, profile: Profile): Pro
       ...menus,
     },
     uefi: {
-      ...(mediumHasShim(farm, profile)
+      ...(hasShim
         ? { 'EFI/BOOT/BOOTX64.EFI': part('loaders/shimx64.efi'), 'EFI/BOOT/grubx64.efi': part('loaders/grubx64.efi') }
         : { 'EFI/BOOT/BOOTX64.EFI': part('loaders/grubx64.efi') }),
       ...(existsSync(suseGrub.from) && { 'EFI/BOOT/grub.efi': suseGrub }),

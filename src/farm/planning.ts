@@ -15,7 +15,7 @@ import type { Images, PackedRoot } from './images/images.ts';
 
 /** The sources of a boot plan besides farm.yaml. */
 export interface BootSources {
-  readonly images: Pick<Images, 'current'>;
+  readonly images: Pick<Images, 'current'> & Partial<Pick<Images, 'missingLoaders'>>;
   /** Arguments that are added to the kernel command line of all nodes. */
   readonly kernelArgs: readonly string[];
   /** Returns undefined if the node's profile decides. */
@@ -70,6 +70,7 @@ export function bootPlan(farm: Farm, node: Node, sources: BootSources): BootPlan
     root,
     loader: profile.loader,
     autoShim: farm.autoShim,
+    missingLoaders: sources.images.missingLoaders?.(`${name}/${version}`),
     action,
     localBoot: profile.localBoot,
     failedBoots: sources.failedBoots?.(node) ?? 0,

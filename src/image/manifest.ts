@@ -54,6 +54,8 @@ export interface ImageManifest {
   readonly packages: Readonly<Record<string, string>>;
   /** Versions of the packages that supply the kernel, initramfs and loaders. */
   readonly bootPackages: Readonly<Record<string, string>>;
+  /** The files that loaders/ lacks. Absent if it has all. */
+  readonly missingLoaders?: readonly string[] | undefined;
   /** Paths whose capabilities or ACLs are lost over NFSv3; root.squashfs keeps the capabilities. */
   readonly lostAttributes: readonly string[];
 }

@@ -44,32 +44,43 @@ export type Distribution = keyof typeof distributions;
 /** Rolling suites, which have no separate updates or security archive. */
 const unreleased: ReadonlySet<string> = new Set(['sid', 'unstable']);
 
-/**
- * Returns apt sources for the release, updates and security fixes. `security` is a URL, `none`, or undefined for the
- * default.
- */
-export function sourceLines(
-  distribution: Distribution,
-  suite: string,
+/** The keys of a recipe that decide where the distribution's packages come from. */
+export interface Sources {
+  readonly distribution: Distribution;
+  /** The release's code name, e.g. `trixie`. */
+  readonly suite: string;
+  /** Additional archive components. */
+  readonly components?: readonly string[];
+  /** URL of the archive that has SUITE-updates, or `none`. The default is the mirror. */
+  readonly updates?: string | undefined;
+  /** URL of the security archive, or `none`. The default is the distribution's own. */
+  readonly security?: string | undefined;
+  /** True if apt takes a Release file after its Valid-Until. Its signature is checked either way. */
+  readonly acceptsExpired?: boolean;
+}
+
+/** Returns the URL and suite of the release, its updates and its security fixes, as far as the image uses them. */
+export function archivesOf(
+  { distribution, suite, updates, security }: Sources,
   mirror: string,
-  extraComponents: readonly string[],
-  security: string | undefined,
-): readonly string[] {
-  const needed = distributions[distribution].components.split(' ');
-  return componentLines(distribution, suite, mirror, [...new Set([...needed, ...extraComponents])].join(' '), security);
+): readonly { readonly url: string; readonly suite: string }[] {
+  const release = { url: mirror, suite };
+  if (unreleased.has(suite)) return [release];
+  return [
+    release,
+    { url: updates ?? mirror, suite: `${suite}-updates` },
+    { url: security ?? distributions[distribution].security, suite: `${suite}-security` },
+  ].filter(({ url }) => url !== 'none');
+}
+
+/** Returns the lines of sources.list for `archivesOf`. */
+export function sourceLines(sources: Sources, mirror: string): readonly string[] {
+  const needed = distributions[sources.distribution].components.split(' ');
+  return componentLines(sources, mirror, [...new Set([...needed, ...(sources.components ?? [])])].join(' '));
 }
 
 /** Like `sourceLines`, for these components alone. */
-export function componentLines(
-  distribution: Distribution,
-  suite: string,
-  mirror: string,
-  components: string,
-  security: string | undefined,
-): readonly string[] {
-  const own = distributions[distribution].security;
-  const release = `deb ${mirror} ${suite} ${components}`;
-  if (unreleased.has(suite)) return [release];
-  const fixes = security === 'none' ? [] : [`deb ${security ?? own} ${suite}-security ${components}`];
-  return [release, `deb ${mirror} ${suite}-updates ${components}`, ...fixes];
+export function componentLines(sources: Sources, mirror: string, components: string): readonly string[] {
+  const type = sources.acceptsExpired === true ? 'deb [check-valid-until=no]' : 'deb';
+  return archivesOf(sources, mirror).map(({ url, suite }) => `${type} ${url} ${suite} ${components}`);
 }

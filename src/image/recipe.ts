@@ -14,7 +14,7 @@ import { type Checked, readYaml } from '../base/yaml/file.ts';
 import { withYamlSpacing } from '../base/yaml/spacing.ts';
 import { type ModuleChoice, type ModuleClassName, moduleClasses } from './formats/modules.ts';
 import { type Locale, localeFiles, localePatterns, resolveLocale } from './locale.ts';
-import { type Distribution, distributions } from './mirror.ts';
+import { type Distribution, distributions, type Sources } from './mirror.ts';
 import { quickStartFiles } from './quick-start.ts';
 import type { RecipeFile } from './recipe-file.ts';
 import { decodePublicKeys, type Repository, repositoriesSchema, repositoryKeys } from './repositories.ts';
@@ -26,19 +26,14 @@ interface RecipeScript {
   readonly content: Buffer;
 }
 
-export interface Recipe {
+export interface Recipe extends Sources {
   /** The image's name: the recipe's file name without `.yaml`. */
   readonly name: string;
   /** `packages`: a full distribution; `busybox`: a busybox root into which packages are only unpacked. */
   readonly base: 'packages' | 'busybox';
-  readonly distribution: Distribution;
-  /** The release's code name, e.g. `trixie`. */
-  readonly suite: string;
   readonly mirror: string | undefined;
-  /** URL of the security repository, or `none`; undefined for the distribution's default. */
-  readonly security: string | undefined;
-  /** Additional archive components. */
   readonly components: readonly string[];
+  readonly acceptsExpired: boolean;
   /** Path of the file with the mirror's keys; undefined for the distribution's keys. */
   readonly keyring: string | undefined;
   /** Upper bound on file timestamps, in seconds since 1970 (SOURCE_DATE_EPOCH). */
@@ -93,7 +88,10 @@ const classNames = Object.keys(moduleClasses) as [ModuleClassName, ...ModuleClas
 const suiteSchema = z
   .string()
   .regex(/^[a-z][a-z0-9-]*$/, 'expected the code name of a release, such as trixie or noble');
-const noSecurity = 'expected none, or the address of security fixes, such as http://deb.debian.org/debian-security';
+const urlOrNone = (example: string) => {
+  const expected = `expected none, or the address of ${example}`;
+  return z.union([z.literal('none'), z.url({ protocol: /^https?$/, error: expected })], expected).optional();
+};
 const serverOrPattern = (pattern: RegExp, example: string) => {
   const expected = `expected server, or ${example}`;
   return z
@@ -109,7 +107,9 @@ const keysSchema = z.strictObject({
   mirror: z
     .url({ protocol: /^https?$/, error: 'expected the address of a mirror, such as http://deb.debian.org/debian' })
     .optional(),
-  security: z.union([z.literal('none'), z.url({ protocol: /^https?$/, error: noSecurity })], noSecurity).optional(),
+  updates: urlOrNone('a mirror that has the updates, such as http://deb.debian.org/debian'),
+  security: urlOrNone('security fixes, such as http://deb.debian.org/debian-security'),
+  accept_expired: z.boolean('expected true or false').optional(),
   components: z
     .array(z.string().regex(/^[a-z][a-z0-9-]*$/, 'expected a component of the archive, such as non-free-firmware'))
     .default([]),
@@ -257,6 +257,7 @@ export function parseRecipe(text: string, path: string): Recipe {
     base = 'packages',
     distribution = 'debian',
     nic_firmware: wantsNicFirmware = false,
+    accept_expired: acceptsExpired = false,
     start,
     language,
     keyboard,
@@ -270,10 +271,12 @@ export function parseRecipe(text: string, path: string): Recipe {
     base,
     distribution,
     locale,
+    acceptsExpired,
     hasNicFirmware: wantsNicFirmware && distribution === 'debian',
     kernel: keys.kernel ?? distributions[distribution].kernel,
     keyring: keys.keyring,
     mirror: keys.mirror?.replace(/\/$/, ''),
+    updates: keys.updates?.replace(/\/$/, ''),
     security: keys.security?.replace(/\/$/, ''),
     files: mergeFiles(
       mergeFiles(start === 'needed' ? quickStartFiles(imagesSource) : [], keys.files),

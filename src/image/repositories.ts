@@ -59,9 +59,13 @@ function decodeArmor(block: string): Buffer {
   return Buffer.from(lines.join(''), 'base64');
 }
 
-export function sourcesFile({ name, url, suite, components = ['main'], key }: Repository): RecipeFile {
+export function sourcesFile(
+  { name, url, suite, components = ['main'], key }: Repository,
+  acceptsExpired = false,
+): RecipeFile {
   const lines = ['Types: deb', `URIs: ${url}`, `Suites: ${suite}`];
   if (!suite.endsWith('/')) lines.push(`Components: ${components.join(' ')}`);
+  if (acceptsExpired) lines.push('Check-Valid-Until: no');
   if (key !== undefined) {
     const armor = [armorBegin, '.', ...(key.toString('base64').match(/.{1,64}/g) ?? []), armorEnd];
     lines.push('Signed-By:', ...armor.map((line) => ` ${line}`));

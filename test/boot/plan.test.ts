@@ -103,6 +103,15 @@ describe('the loader that a ROM gets', () => {
   );
 });
 
+test.each<[Partial<BootClient>, string[], string[]]>([
+  [{}, ['undionly.kpxe', 'ipxe.pxe'], ['pxelinux.0', 'pxelinux.0', 'pxelinux.0']],
+  [{}, ['ldlinux.c32'], ['undionly.kpxe', 'ipxe.pxe', 'undionly.kpxe']],
+  [efi, ['grubx64.efi'], ['snponly.efi', 'ipxe.efi', 'snponly.efi']],
+])('`auto` gives %j no loader that needs %j, which the image lacks', (values, missingLoaders, names) => {
+  const files = [0, 1, 2].map((failedBoots) => nextBoot(client(values), { ...plan, missingLoaders, failedBoots }));
+  expect(files).toMatchObject(names.map((name) => ({ file: `images/debian-13/0123456789ab/loaders/${name}` })));
+});
+
 describe('what a loader gets', () => {
   test.each<[string, Partial<BootClient>, Partial<BootPlan>, string]>([
     ['an iPXE its script by HTTP', ipxe, {}, 'http boot/n1.ipxe'],

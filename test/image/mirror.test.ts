@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { sourceLines } from '../../src/image/mirror.ts';
 
 test('an image has the release, its updates and its security fixes', () => {
-  expect(sourceLines('debian', 'trixie', 'http://mirror.site/debian', [], undefined)).toEqual([
+  expect(sourceLines({ distribution: 'debian', suite: 'trixie' }, 'http://mirror.site/debian')).toEqual([
     'deb http://mirror.site/debian trixie main',
     'deb http://mirror.site/debian trixie-updates main',
     'deb http://deb.debian.org/debian-security trixie-security main',
@@ -12,7 +12,7 @@ test('an image has the release, its updates and its security fixes', () => {
 
 test("an image has its recipe's components in addition to the required ones", () => {
   for (const components of [['non-free-firmware'], ['main', 'non-free-firmware']]) {
-    expect(sourceLines('debian', 'trixie', 'http://mirror.site/debian', components, undefined)).toEqual([
+    expect(sourceLines({ distribution: 'debian', suite: 'trixie', components }, 'http://mirror.site/debian')).toEqual([
       'deb http://mirror.site/debian trixie main non-free-firmware',
       'deb http://mirror.site/debian trixie-updates main non-free-firmware',
       'deb http://deb.debian.org/debian-security trixie-security main non-free-firmware',
@@ -21,7 +21,7 @@ test("an image has its recipe's components in addition to the required ones", ()
 });
 
 test('an Ubuntu image has universe too, where most loaders are', () => {
-  expect(sourceLines('ubuntu', 'noble', 'http://mirror.site/ubuntu', [], undefined)).toEqual([
+  expect(sourceLines({ distribution: 'ubuntu', suite: 'noble' }, 'http://mirror.site/ubuntu')).toEqual([
     'deb http://mirror.site/ubuntu noble main universe',
     'deb http://mirror.site/ubuntu noble-updates main universe',
     'deb http://security.ubuntu.com/ubuntu noble-security main universe',
@@ -34,7 +34,7 @@ test.each<[string, string | undefined, string[]]>([
   ['sid', undefined, ['sid']],
   ['unstable', 'http://mirror.site/debian-security', ['unstable']],
 ])('an image of %s with security: %s uses only directories that its mirrors have', (suite, security, suites) => {
-  const lines = sourceLines('debian', suite, 'http://mirror.site/debian', [], security);
+  const lines = sourceLines({ distribution: 'debian', suite, security }, 'http://mirror.site/debian');
   expect(lines.map((line) => line.split(' ')[2])).toEqual(suites);
   expect(lines.filter((line) => !line.startsWith('deb http://mirror.site/'))).toEqual([]);
 });

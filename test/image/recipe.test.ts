@@ -17,6 +17,13 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(directory, { recursive: true }));
 
+test.each(recipeNames().filter((name) => loadRecipe(name).base === 'packages'))(
+  "%s names the packages that Debian testing's sshd and systemd no longer depend on",
+  (name) => {
+    expect(loadRecipe(name).packages).toEqual(expect.arrayContaining(['openssh-client', 'libkmod2', 'login', 'mount']));
+  },
+);
+
 describe('a recipe', () => {
   test.each([
     ['debian-12', { base: 'packages', distribution: 'debian', suite: 'bookworm', kernel: 'linux-image-amd64' }],
@@ -43,6 +50,7 @@ files:
 `;
     expect(parseRecipe(text, join(directory, 'small.yaml'))).toEqual({
       name: 'small',
+      acceptsExpired: false,
       locale: {},
       hasNicFirmware: false,
       translations: [],

@@ -28,7 +28,7 @@ async function listPackages(key: string): Promise<string> {
   for (const path of ['etc/apt/sources.list.d', 'var/lib/apt/lists', 'var/cache/apt'])
     mkdirSync(join(root, path), { recursive: true });
   const text = `from: debian-13\nrepositories: { vendor: { url: "${vendor.url}", suite: ./, key: ${key} } }`;
-  for (const file of parseRecipe(text, join(top, 'own.yaml')).repositories.map(sourcesFile))
+  for (const file of parseRecipe(text, join(top, 'own.yaml')).repositories.map((each) => sourcesFile(each)))
     if (file.kind === 'file') writeFileSync(join(root, file.path), file.content);
   writeFileSync(join(root, 'apt.conf'), `Dir "${root}";\nDir::State::status "/dev/null";\n`);
   const env = { PATH: process.env['PATH'], APT_CONFIG: join(root, 'apt.conf') };

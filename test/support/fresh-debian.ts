@@ -50,7 +50,7 @@ export function debianRoot(
     `--include=${included.join()}`,
     suite,
     `${root}.new`,
-    ...sourceLines('debian', suite, mirror, [], undefined),
+    ...sourceLines({ distribution: 'debian', suite }, mirror),
   ];
   execFileSync('unshare', ['--mount', 'mmdebstrap', ...words], { stdio: ['ignore', 'inherit', 'inherit'] });
   renameSync(`${root}.new`, root);

@@ -15,6 +15,7 @@ export interface MadeImage {
   readonly directories?: Readonly<Record<string, number>>;
   readonly packages?: Readonly<Record<string, string>>;
   readonly release?: string;
+  readonly missingLoaders?: readonly string[];
   /** Milliseconds since the epoch. */
   readonly built?: number;
 }
@@ -24,7 +25,15 @@ const epoch = 1_750_000_000;
 /** Publishes an image in `images` and returns its version. */
 export async function makeImage(
   images: string,
-  { name, files, directories = {}, packages = {}, release = '6.12.1-amd64', built = epoch * 1000 }: MadeImage,
+  {
+    name,
+    files,
+    directories = {},
+    packages = {},
+    release = '6.12.1-amd64',
+    built = epoch * 1000,
+    missingLoaders,
+  }: MadeImage,
 ): Promise<string> {
   const directory = join(images, name);
   const building = openBuildDirectory(directory);
@@ -67,6 +76,7 @@ export async function makeImage(
     packages,
     bootPackages: { ipxe: '1.21' },
     lostAttributes: [],
+    missingLoaders,
   };
   const path = join(building, 'manifest.json');
   writeFileSync(path, JSON.stringify(manifest));

@@ -27,7 +27,7 @@ export async function serveVendorRepository(directory: string): Promise<VendorRe
   }
   const release = `Date: Wed, 01 Jan 2025 00:00:00 UTC\nSHA256:\n ${sha256(index)} ${index.length} Packages\n`;
   files.set('Packages', Buffer.from(index));
-  files.set('InRelease', signWithNewKey(directory, release));
+  files.set('InRelease', signWithNewKey(directory, [release])[0] ?? Buffer.alloc(0));
   const server = createServer((request, response) => {
     const file = files.get(basename(request.url ?? ''));
     response.statusCode = file === undefined ? 404 : 200;
@@ -47,7 +47,8 @@ function driverPackage(root: string, control: string, extraCode: string): Buffer
   return readFileSync(`${root}.deb`);
 }
 
-function signWithNewKey(directory: string, text: string): Buffer {
+/** Returns the signed texts. Writes the keys into `directory`, as `serveVendorRepository` describes. */
+export function signWithNewKey(directory: string, texts: readonly string[]): readonly Buffer[] {
   const home = join(directory, 'gnupg');
   mkdirSync(home, { mode: 0o700 });
   const gpg = (...args: string[]) => execFileSync('gpg', ['--homedir', home, '--batch', ...args], { stdio: 'pipe' });
@@ -57,8 +58,10 @@ function signWithNewKey(directory: string, text: string): Buffer {
       writeFileSync(join(directory, `${name}.asc`), gpg('--armor', '--comment', 'A test key', '--export', name));
     }
     writeFileSync(join(directory, 'vendor.gpg'), gpg('--export', 'vendor'));
-    writeFileSync(join(home, 'text'), text);
-    return gpg('--local-user', 'vendor', '--output', '-', '--clearsign', join(home, 'text'));
+    return texts.map((text) => {
+      writeFileSync(join(home, 'text'), text);
+      return gpg('--local-user', 'vendor', '--output', '-', '--clearsign', join(home, 'text'));
+    });
   } finally {
     execFileSync('gpgconf', ['--homedir', home, '--kill', 'gpg-agent']);
   }

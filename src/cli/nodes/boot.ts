@@ -7,12 +7,15 @@ import { Command } from 'commander';
 import { FarmError } from '../../base/errors.ts';
 import { actionNow, bootActions, noRequestedActions } from '../../farm/config/actions.ts';
 import { loadFarm } from '../../farm/config/config.ts';
-import { identityText } from '../../farm/config/farm.ts';
+import { identityText, type Node } from '../../farm/config/farm.ts';
+import { Images } from '../../farm/images/images.ts';
+import { missingMemtest } from '../../farm/images/missing-loaders.ts';
 import { listActions, submitActionCommand } from '../../farm/machines/action-commands.ts';
 import { selectNodes } from '../../farm/select-nodes.ts';
 import { reinstallFile } from '../../server/node-files.ts';
 import { type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
 import { farmDirectory } from '../options.ts';
+import { printWarnings } from '../print-warnings.ts';
 import { report } from '../report.ts';
 import { table } from '../text.ts';
 
@@ -56,7 +59,8 @@ async function setBootAction(
       `no nodes specified for boot action ${action}`,
       `write them before it: farm boot n1 n2 ${action}`,
     );
-  const chosen = selectNodes(loadFarm(directory), nodes, exclude).map(identityText);
+  const selected = selectNodes(loadFarm(directory), nodes, exclude);
+  if (action === 'memtest') requireMemtest(directory, selected);
   if (action === 'reinstall' && !existsSync(join(directory, reinstallFile))) {
     throw new FarmError(
       'action.reinstall',
@@ -64,7 +68,22 @@ async function setBootAction(
       'create that file; it is the program that the nodes run to reinstall',
     );
   }
-  await submitActionCommand(directory, { id: randomUUID(), nodes: chosen, action, once }, Date.now());
+  await submitActionCommand(
+    directory,
+    { id: randomUUID(), nodes: selected.map(identityText), action, once },
+    Date.now(),
+  );
+}
+
+/** Without the file, a node would try to load it for ever. */
+function requireMemtest(directory: string, nodes: readonly Node[]): void {
+  const images = new Images(directory, []);
+  for (const image of new Set(nodes.map(({ profile }) => profile.image))) {
+    const missing = missingMemtest(images, image);
+    if (missing === undefined) continue;
+    if (!missing.isUsable) throw new FarmError('image.loader', missing.message, missing.hint);
+    printWarnings([missing]);
+  }
 }
 
 async function showBootActions(directory: string, json: boolean): Promise<void> {

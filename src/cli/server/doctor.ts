@@ -27,6 +27,7 @@ import { disruptionFindings, nodeFindings } from '../../farm/explain/doctor-node
 import { ineffectiveImageFindings, ineffectiveOverlayFindings } from '../../farm/explain/doctor-overlays.ts';
 import { localBootFindings, shimFindings } from '../../farm/explain/doctor-own-system.ts';
 import {
+  missingCriuLibraryFinding,
   missingDeputyFinding,
   missingPackFinding,
   oldImageFinding,
@@ -36,6 +37,7 @@ import { type Finding, findingJson, withoutDoctorHint } from '../../farm/explain
 import { lackingDeviceFindings } from '../../farm/explain/hardware/lacking-devices.ts';
 import { moduleOptionFindings } from '../../farm/explain/hardware/module-options.ts';
 import { pendingIdChangeFindings } from '../../farm/explain/images/id-changes.ts';
+import { imageContentFindings } from '../../farm/explain/images/image-contents.ts';
 import { imageSecretFindings } from '../../farm/explain/images/image-secrets.ts';
 import { imagesLacking } from '../../farm/explain/images-lacking.ts';
 import { imageFaults } from '../../farm/images/image-faults.ts';
@@ -56,7 +58,7 @@ import { conflictSummary } from '../farm-conflicts.ts';
 import { fetchStatus } from '../farm-status.ts';
 import { farmDirectory } from '../options.ts';
 import { builtinOverlays } from '../package.ts';
-import { hasDeputyProgram } from '../program-files.ts';
+import { hasCriuLibrary, hasDeputyProgram } from '../program-files.ts';
 import { type JsonOption, report } from '../report.ts';
 import { table } from '../text.ts';
 
@@ -98,6 +100,7 @@ export function doctorCommand(features: readonly Feature[]): Command {
       const findings: Finding[] = [
         programFinding(),
         ...(hasDeputyProgram() ? [] : [missingDeputyFinding]),
+        ...(hasCriuLibrary() ? [] : [missingCriuLibraryFinding]),
         ...(packProgram() === undefined ? [missingPackFinding] : imagesLacking(farm, 'usesPeers').map(oldImageFinding)),
         ...diagnose(farm, {
           ...facts,
@@ -107,6 +110,7 @@ export function doctorCommand(features: readonly Feature[]): Command {
         ...ineffectiveOverlayFindings(farm, trial),
         ...ineffectiveImageFindings(farm, trial),
         ...deviceFindings(farm, trial),
+        ...imageContentFindings(farm),
         ...moduleOptionFindings(farm, trial.files),
         ...(await managedFileFindings(farm)),
         ...containerFindings(farm, trial),

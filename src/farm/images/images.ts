@@ -34,10 +34,13 @@ export interface PackedRoot {
   readonly bytes: number;
 }
 
+/** The parts of a manifest that each boot plan needs. */
+type BootFacts = Pick<ImageManifest, 'kernelArgs' | 'missingLoaders'>;
+
 export class Images {
   private readonly directory: string;
   private readonly ownOverlay: string;
-  private readonly neededArgs = new Map<ImageVersion, ImageManifest['kernelArgs']>();
+  private readonly bootFacts = new Map<ImageVersion, BootFacts>();
   private readonly loaded = new Map<ImageVersion, Base>();
   private readonly packed = new Map<ImageVersion, { readonly root: PackedRoot | undefined }>();
   private grafted = new Map<ImageVersion, Grafted>();
@@ -72,11 +75,21 @@ export class Images {
 
   /** Returns the kernel arguments that a version needs with this kind of root. */
   kernelArgs(version: ImageVersion, root: 'nfs' | 'ram'): readonly string[] {
-    if (!this.neededArgs.has(version) && versionPattern.test(version)) {
+    return this.bootFactsOf(version)?.kernelArgs?.[root] ?? [];
+  }
+
+  /** Returns the files that a version's loaders/ lacks, or undefined if it has all. */
+  missingLoaders(version: ImageVersion): readonly string[] | undefined {
+    return this.bootFactsOf(version)?.missingLoaders;
+  }
+
+  private bootFactsOf(version: ImageVersion): BootFacts | undefined {
+    if (!this.bootFacts.has(version) && versionPattern.test(version)) {
       const manifest = readManifest(join(this.directory, version));
-      if (manifest !== undefined) this.neededArgs.set(version, manifest.kernelArgs);
+      if (manifest !== undefined)
+        this.bootFacts.set(version, { kernelArgs: manifest.kernelArgs, missingLoaders: manifest.missingLoaders });
     }
-    return this.neededArgs.get(version)?.[root] ?? [];
+    return this.bootFacts.get(version);
   }
 
   /** Returns true if the manifest says that this version's initramfs registers a boot key. */

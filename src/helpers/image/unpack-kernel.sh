@@ -39,11 +39,20 @@ add_part() {
   esac
 }
 
-# unpack PART PACKAGE... extracts packages to $aside/PART, or without a PART to directories of their own names.
+# An image is of use without a loader, so the mirror may lack its package, and build.ts reports that. Any other failure
+# ends the build, since the next attempt may succeed.
+download_loader() {
+  local output
+  exists "$1" || return 0
+  output=$(apt-get download -qq "$1" 2>&1) && return
+  case $output in *' 404 '*) return 0 ;; esac
+  echo "$output" >&2
+  return 1
+}
+
+# unpack PART extracts the downloaded packages to $aside/PART, or without a PART to directories of their own names.
 unpack() {
   local common="$1" deb name part
-  shift
-  apt-get download -qq "$@" >&2
   for deb in *.deb; do
     name=$(dpkg-deb --field "$deb" Package)
     case $name in busybox-*) part=busybox ;; *) part=${common:-$name} ;; esac
@@ -56,9 +65,11 @@ unpack() {
 add_part "$kernel"
 cd "$aside/debs"
 # shellcheck disable=SC2086 # a list of packages
-unpack kernel $parts
-# shellcheck disable=SC2086,SC2154 # $loaders is set in front of this program
-unpack '' busybox-static $loaders
+apt-get download -qq $parts >&2
+unpack kernel
+apt-get download -qq busybox-static >&2
+for each in ${loaders?}; do download_loader "$each"; done
+unpack ''
 rm -r "$aside/debs"
 if [ "$base" = busybox ]; then # dpkg has no record of what is unpacked only
   for doc in "$root"/usr/share/doc/*/; do

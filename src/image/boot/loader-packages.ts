@@ -17,23 +17,29 @@ import type { Distribution } from '../mirror.ts';
 interface LoaderFile {
   /** Name of the package. */
   readonly from: string;
-  readonly path: string;
+  /** The first path that the package has is used. */
+  readonly paths: readonly string[];
   readonly name: string;
 }
 
 const debianFiles: readonly LoaderFile[] = [
-  { from: 'ipxe', path: 'usr/lib/ipxe/undionly.kpxe', name: 'undionly.kpxe' },
-  { from: 'ipxe', path: 'usr/lib/ipxe/ipxe.pxe', name: 'ipxe.pxe' },
-  { from: 'ipxe', path: 'usr/lib/ipxe/ipxe.efi', name: 'ipxe.efi' },
-  { from: 'ipxe', path: 'usr/lib/ipxe/snponly.efi', name: 'snponly.efi' },
-  { from: 'pxelinux', path: 'usr/lib/PXELINUX/pxelinux.0', name: 'pxelinux.0' },
-  { from: 'syslinux-common', path: 'usr/lib/syslinux/modules/bios/ldlinux.c32', name: 'ldlinux.c32' },
-  { from: 'shim-signed', path: 'usr/lib/shim/shimx64.efi.signed', name: 'shimx64.efi' },
-  { from: 'shim-helpers-amd64-signed', path: 'usr/lib/shim/mmx64.efi.signed', name: 'mmx64.efi' },
+  { from: 'ipxe', paths: ['usr/lib/ipxe/undionly.kpxe'], name: 'undionly.kpxe' },
+  { from: 'ipxe', paths: ['usr/lib/ipxe/ipxe.pxe'], name: 'ipxe.pxe' },
+  { from: 'ipxe', paths: ['usr/lib/ipxe/ipxe.efi'], name: 'ipxe.efi' },
+  { from: 'ipxe', paths: ['usr/lib/ipxe/snponly.efi'], name: 'snponly.efi' },
+  { from: 'pxelinux', paths: ['usr/lib/PXELINUX/pxelinux.0'], name: 'pxelinux.0' },
+  { from: 'syslinux-common', paths: ['usr/lib/syslinux/modules/bios/ldlinux.c32'], name: 'ldlinux.c32' },
+  { from: 'shim-signed', paths: ['usr/lib/shim/shimx64.efi.signed'], name: 'shimx64.efi' },
+  { from: 'shim-helpers-amd64-signed', paths: ['usr/lib/shim/mmx64.efi.signed'], name: 'mmx64.efi' },
   // The only Debian GRUB build that fetches its menu from the server it was loaded from.
-  { from: 'grub-efi-amd64-signed', path: 'usr/lib/grub/x86_64-efi-signed/grubnetx64.efi.signed', name: 'grubx64.efi' },
-  { from: 'memtest86+', path: 'boot/memtest86+x64.bin', name: 'memtest' },
-  { from: 'memtest86+', path: 'boot/memtest86+x64.efi', name: 'memtest.efi' },
+  {
+    from: 'grub-efi-amd64-signed',
+    paths: ['usr/lib/grub/x86_64-efi-signed/grubnetx64.efi.signed'],
+    name: 'grubx64.efi',
+  },
+  // Since version 8, one file serves both BIOS and UEFI.
+  { from: 'memtest86+', paths: ['boot/memtest86+x64.bin', 'boot/mt86+x64'], name: 'memtest' },
+  { from: 'memtest86+', paths: ['boot/memtest86+x64.efi', 'boot/mt86+x64'], name: 'memtest.efi' },
 ];
 
 /**
@@ -42,9 +48,9 @@ const debianFiles: readonly LoaderFile[] = [
  */
 const ubuntuFiles: readonly LoaderFile[] = [
   // Ubuntu's package ipxe has only a link to this file.
-  { from: 'grub-ipxe', path: 'boot/ipxe.efi', name: 'ipxe.efi' },
-  { from: 'shim-signed', path: 'usr/lib/shim/shimx64.efi.signed.latest', name: 'shimx64.efi' },
-  { from: 'shim-signed', path: 'usr/lib/shim/mmx64.efi', name: 'mmx64.efi' },
+  { from: 'grub-ipxe', paths: ['boot/ipxe.efi'], name: 'ipxe.efi' },
+  { from: 'shim-signed', paths: ['usr/lib/shim/shimx64.efi.signed.latest'], name: 'shimx64.efi' },
+  { from: 'shim-signed', paths: ['usr/lib/shim/mmx64.efi'], name: 'mmx64.efi' },
 ];
 
 const files: Readonly<Record<Distribution, readonly LoaderFile[]>> = {
@@ -67,30 +73,61 @@ export function isLoaderPackage(name: string): boolean {
 
 const licences = 'LICENSES';
 
-/**
- * Populates loaders/ from the packages in `unpackDirectory`/NAME. Throws `FarmError` `image.loader` if a file is
- * missing.
- */
-export function installLoaders(building: string, unpackDirectory: string, distribution: Distribution): void {
-  const loaders = join(building, 'loaders');
-  mkdirSync(join(loaders, licences), { recursive: true });
-  for (const { from, path, name } of files[distribution]) copy(unpackDirectory, from, path, join(loaders, name));
-  // Most loaders are GPL, so the licence must ship with them.
-  for (const name of loaderPackages(distribution))
-    copy(unpackDirectory, name, `usr/share/doc/${name}/copyright`, join(loaders, licences, name));
-  writeNbi(join(loaders, 'memtest'), undefined, '', join(loaders, 'memtest.nbi'));
+/** A file of loaders/ that the release does not have. */
+export interface MissingLoader {
+  readonly name: string;
+  /** Says which package or file was not found. */
+  readonly reason: string;
 }
 
-function copy(unpackDirectory: string, from: string, path: string, to: string): void {
-  const source = resolveInPackage(join(unpackDirectory, from), path);
-  if (!existsSync(source)) {
-    throw new FarmError(
-      'image.loader',
-      `the package ${from} of this release has no /${path}`,
-      'name another suite in the recipe: bookworm, trixie and noble have them all',
-    );
+/**
+ * Populates loaders/ from the packages in `unpackDirectory`/NAME, and returns the files that it could not make. Each
+ * serves only some PCs or one boot action, so the image is of use without it.
+ */
+export function installLoaders(
+  building: string,
+  unpackDirectory: string,
+  distribution: Distribution,
+): readonly MissingLoader[] {
+  const loaders = join(building, 'loaders');
+  mkdirSync(join(loaders, licences), { recursive: true });
+  const missing = files[distribution].flatMap((file) => {
+    const reason = installLoader(file, join(unpackDirectory, file.from), loaders);
+    return reason === undefined ? [] : [{ name: file.name, reason }];
+  });
+  return [...missing, ...installMemtestNbi(loaders)];
+}
+
+/** Returns the reason if the file cannot be installed from the package that is unpacked in `top`. */
+function installLoader({ from, paths, name }: LoaderFile, top: string, loaders: string): string | undefined {
+  if (!existsSync(top)) return `the mirror has no package ${from}`;
+  const source = paths.map((path) => resolveInPackage(top, path)).find((path) => existsSync(path));
+  if (source === undefined) return `the package ${from} has no /${paths.join(' or /')}`;
+  // Most loaders are GPL, so the licence must ship with them.
+  const copyright = `usr/share/doc/${from}/copyright`;
+  const licence = resolveInPackage(top, copyright);
+  if (existsSync(licence)) copyFileSync(licence, join(loaders, licences, from));
+  else writeFileSync(join(loaders, licences, from), `See /${copyright} on a system that has the package ${from}.\n`);
+  copyFileSync(source, join(loaders, name));
+  return undefined;
+}
+
+function installMemtestNbi(loaders: string): readonly MissingLoader[] {
+  const memtest = join(loaders, 'memtest');
+  if (!existsSync(memtest)) return [];
+  try {
+    writeNbi(memtest, undefined, '', join(loaders, 'memtest.nbi'));
+    return [];
+  } catch (error) {
+    if (!(error instanceof FarmError) || !(error.cause instanceof WireError)) throw error;
+    return [{ name: 'memtest.nbi', reason: `memtest86+ does not fit that format: ${error.cause.message}` }];
   }
-  copyFileSync(source, to);
+}
+
+/** Returns the files that loaders/ of `building` should have, and does not. */
+export function absentLoaders(building: string): readonly string[] {
+  const names = [...debianFiles.map(({ name }) => name), 'memtest.nbi'];
+  return names.filter((name) => !existsSync(join(building, 'loaders', name)));
 }
 
 /** Resolves absolute symlinks against the package root: Debian 12 links ipxe.efi to /boot. */

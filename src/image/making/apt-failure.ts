@@ -1,5 +1,8 @@
-// Explains the most common apt failures: an unknown package, a wrong key and an unreachable mirror.
+// Explains the most common apt failures: an unknown package, a wrong key, and a mirror that is unreachable, incomplete
+// or out of date.
 import { FarmError } from '../../base/errors.ts';
+
+const seeOffline = '(farm docs images/building#an-offline-mirror)';
 
 /** Returns undefined if mmdebstrap's output matches none. `hasProxy` is true if the server's apt has a proxy. */
 export function aptFailure(lines: readonly string[], suite: string, hasProxy = false): FarmError | undefined {
@@ -24,16 +27,53 @@ export function aptFailure(lines: readonly string[], suite: string, hasProxy = f
       "name a file with its current key in the recipe: key: under repositories:, or keyring: for the distribution's mirror",
     );
   }
-  const [absent] = found(/^E: The repository '(.*)' does not have a Release file/);
+  const allAbsent = found(/^E: The repository '(.*)' does not have a Release file/);
+  const [absent] = allAbsent;
   if (absent !== undefined) {
+    const hasRelease = !allAbsent.some((each) => each.includes(` ${suite} `));
+    const optional = hasRelease ? optionalArchiveHint(allAbsent.join('\n'), suite) : undefined;
     const hint =
+      optional ??
       "correct its address and suite: in the recipe, or name a mirror: if it is this server's; a flat repository has suite: ./";
     return new FarmError('program.failed', `apt finds no repository ${absent}`, hint);
   }
-  if (unfetched === undefined) return undefined;
+  if (unfetched === undefined) return validityFailure(lines);
   const proxy = hasProxy
     ? `the build uses the proxy of this server's apt; to reach a host without it, add Acquire::http::Proxy::HOST "DIRECT"; to /etc/apt/apt.conf`
     : 'behind a proxy set Acquire::http::Proxy in /etc/apt/apt.conf, or http_proxy';
-  const hint = `the server needs the internet for a build: try apt-get update; ${proxy}; or correct mirror:, suite: or repositories: in the recipe`;
+  const urls = found(/^E: Failed to fetch (\S+)/);
+  const isOnlyOptional = urls.every((url) => optionalArchiveHint(url, suite) !== undefined);
+  const hint = isOnlyOptional
+    ? `${optionalArchiveHint(urls.join('\n'), suite)}; or, ${proxy}`
+    : `a build needs the internet or a mirror: try apt-get update; ${proxy}; or correct mirror:, suite: or repositories: in the recipe`;
   return new FarmError('program.failed', `apt cannot fetch ${unfetched}`, hint);
+}
+
+/** Names the keys that replace or omit the archives of updates and security fixes, if `text` mentions one of them. */
+function optionalArchiveHint(text: string, suite: string): string | undefined {
+  const words = text.split(/[\s/]/);
+  const keys = ['updates', 'security'].filter((key) => words.includes(`${suite}-${key}`));
+  if (keys.length === 0) return undefined;
+  const named = keys.map((key) => `${key}:`).join(' and ');
+  const omitted = keys.map((key) => `${key}: none`).join(' and ');
+  return `name a mirror that has it with ${named} in the recipe, or do without it: ${omitted} ${seeOffline}`;
+}
+
+/** apt compares the Date and Valid-Until of each Release file with the server's clock. */
+function validityFailure(lines: readonly string[]): FarmError | undefined {
+  const pattern = /^E: Release file for (\S+) is (expired|not valid yet) \(invalid (?:since|for another) ([^)]*)\)/;
+  const [, url, state, span] = lines.map((line) => pattern.exec(line)).find((match) => match !== null) ?? [];
+  if (state === undefined) return undefined;
+  if (state !== 'expired')
+    return new FarmError(
+      'program.failed',
+      `${url} is dated ${span} after this server's clock`,
+      'set the clock of this server; date shows it',
+    );
+  return new FarmError(
+    'program.failed',
+    `${url} expired ${span} ago, so the mirror may lack security fixes`,
+    "update the mirror, and check this server's clock; or, if you know that your copy is old, write " +
+      `accept_expired: true into the recipe; apt still checks all signatures ${seeOffline}`,
+  );
 }

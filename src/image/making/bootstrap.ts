@@ -12,7 +12,7 @@ import type { AccountId } from '../account-ids.ts';
 import { hostMirror } from '../apt/host-mirror.ts';
 import { aptProxyConfig, withoutPasswords } from '../apt/proxy.ts';
 import { isDiskFullMessage, isSystemError } from '../failure.ts';
-import { distributions, sourceLines } from '../mirror.ts';
+import { archivesOf, distributions, sourceLines } from '../mirror.ts';
 import type { Recipe } from '../recipe.ts';
 import { aptFailure } from './apt-failure.ts';
 import { type BuildMode, rootNamespaces } from './build-mode.ts';
@@ -64,7 +64,10 @@ export async function bootstrap<T>(
   const { mode } = options;
   const isRoot = mode !== 'unshare';
   const mirror = recipe.mirror ?? hostMirror(recipe.distribution);
-  const proxyConfig = await aptProxyConfig({ ...options, urls: repositoryUrls(recipe, mirror) });
+  const urls = new Set([...archivesOf(recipe, mirror), ...recipe.repositories].map(({ url }) => url));
+  if (recipe.acceptsExpired)
+    options.onWarning('the recipe has accept_expired: true, so the packages may be old and lack security fixes');
+  const proxyConfig = await aptProxyConfig({ ...options, urls: [...urls] });
   const hooks = prepareHooks(recipe, { mirror, proxyConfig }, options.ids, options.temporaryDirectory);
   const args = bootstrapArguments(recipe, mirror, mode, hooks);
   const temporary = isRoot ? { TMPDIR: options.temporaryDirectory } : {};
@@ -138,11 +141,6 @@ export async function bootstrap<T>(
   return result.value;
 }
 
-function repositoryUrls({ distribution, security, repositories }: Recipe, mirror: string): string[] {
-  const fixes = security === 'none' ? [] : [security ?? distributions[distribution].security];
-  return [mirror, ...fixes, ...repositories.map(({ url }) => url)];
-}
-
 function failure(args: readonly string[], status: string, stderrLines: readonly string[]): FarmError {
   const call = args.filter((arg) => !/^--\w+-hook=/.test(arg)).join(' ');
   return new FarmError(
@@ -166,7 +164,7 @@ function hasFreeSpace(directory: string): boolean {
 const quotedLines = 20;
 
 function bootstrapArguments(recipe: Recipe, mirror: string, mode: BuildMode, hooks: readonly string[]): string[] {
-  const { base, distribution, suite } = recipe;
+  const { base, suite } = recipe;
   // The image's own apt needs certificates to read such a repository later.
   const needsTls = base === 'packages' && recipe.repositories.some(({ url }) => url.startsWith('https:'));
   return [
@@ -187,7 +185,7 @@ function bootstrapArguments(recipe: Recipe, mirror: string, mode: BuildMode, hoo
     ...hooks,
     suite,
     '-',
-    ...sourceLines(distribution, suite, mirror, recipe.components, recipe.security),
+    ...sourceLines(recipe, mirror),
   ];
 }
 

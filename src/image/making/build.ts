@@ -10,7 +10,7 @@ import { readFirmware } from '../boot/firmware.ts';
 import { nicFirmwarePackages } from '../boot/firmware-packages.ts';
 import { buildInitramfs, kernelRelease } from '../boot/initramfs.ts';
 import { parseKernelConfig } from '../boot/kernel-config.ts';
-import { installLoaders, writeNetBootImage } from '../boot/loader-packages.ts';
+import { installLoaders, type MissingLoader, writeNetBootImage } from '../boot/loader-packages.ts';
 import { translateImageError } from '../failure.ts';
 import { formatMtree } from '../formats/mtree.ts';
 import { type BuiltImage, squashfsFile } from '../manifest.ts';
@@ -65,6 +65,7 @@ interface BuildResult extends BuiltImage {
   readonly lacksSnapshot: string | undefined;
   /** The packages of `nic_firmware` that could not be downloaded. */
   readonly missingFirmware: readonly string[];
+  readonly missingLoaders: readonly MissingLoader[];
   /** Programs that lose their file capabilities on an NFS root. */
   readonly losingCapabilities: readonly string[];
 }
@@ -132,6 +133,7 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
       missingFirmware: recipe.hasNicFirmware
         ? nicFirmwarePackages(recipe.suite).filter((name) => !(name in boot.packages))
         : [],
+      missingLoaders: boot.missingLoaders,
       losingCapabilities: programsWithCapabilities(attributes, entries),
     };
   } catch (error) {
@@ -243,7 +245,7 @@ async function makeBootFiles(
     signal,
   });
   writeFileSync(join(building, 'initramfs'), bytes);
-  installLoaders(building, aside, recipe.distribution);
+  const missingLoaders = installLoaders(building, aside, recipe.distribution);
   writeNetBootImage(building);
   const lines = readFileSync(join(aside, 'packages'), 'utf8').trim().split('\n');
   const packages = lines
@@ -256,6 +258,7 @@ async function makeBootFiles(
   return {
     kernel: { release, package: image?.name ?? '', packageVersion: image?.version ?? '' },
     initramfs: about,
+    missingLoaders,
     packages: versions(packages.filter(({ part }) => part !== 'root')),
     /** The packages of a busybox root, which has no dpkg database. */
     rootPackages: versions(packages.filter(({ part }) => part === 'root' || part === 'busybox')),

@@ -7,7 +7,7 @@ import { makeWorldReadable } from '../../base/files/owner.ts';
 import { writeBootPack } from '../boot/boot-pack.ts';
 import { commonInitramfsFile } from '../boot/common-initramfs.ts';
 import { partsFile, partsIndexFile, splitInitramfs } from '../boot/initramfs-parts.ts';
-import { loaderContents, writeNetBootImage } from '../boot/loader-packages.ts';
+import { absentLoaders, loaderContents, writeNetBootImage } from '../boot/loader-packages.ts';
 import { pieceList, piecesSuffix } from '../boot/pieces.ts';
 import { type BuiltImage, bootPackFile, type ImageManifest, squashfsFile, versionOf } from '../manifest.ts';
 import { publish } from '../publish.ts';
@@ -25,8 +25,18 @@ export async function finalizeImage(
   if (signingKey !== undefined) await signContents(signingKey, building);
   const contents = await hashContents(building);
   const version = versionOf(contents);
-  const { name, suite, epoch, kernel, ...rest } = about;
-  const manifest: ImageManifest = { name, format: 1, suite, epoch, kernel, contents, ...rest };
+  const { name, suite, epoch, kernel, missingLoaders: _, ...rest } = about;
+  const missingLoaders = absentLoaders(building);
+  const manifest: ImageManifest = {
+    name,
+    format: 1,
+    suite,
+    epoch,
+    kernel,
+    contents,
+    ...rest,
+    ...(missingLoaders.length > 0 && { missingLoaders }),
+  };
   writeFileSync(join(building, 'manifest.json'), `${JSON.stringify(manifest, undefined, 2)}\n`);
   // Files in root/ already have their owners and modes.
   const paths = ['manifest.json', ...Object.keys(contents)].flatMap((path) => [path, dirname(path)]);

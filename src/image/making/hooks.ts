@@ -78,7 +78,7 @@ export function prepareHooks(
 ): readonly string[] {
   const hooks = hooksOf(recipe, mirror);
   const files = [
-    ...recipe.repositories.map(sourcesFile),
+    ...recipe.repositories.map((repository) => sourcesFile(repository, recipe.acceptsExpired)),
     ...(proxyConfig === '' ? [] : [proxyFile(proxyConfig)]),
     ...hooks.map(({ name, program }) => input(name, program)),
     ...Object.entries(kernelTools).map(([name, program]) => input(`tools/${name}`, program)),
@@ -111,7 +111,7 @@ function hooksOf(recipe: Recipe, mirror: string): readonly Hook[] {
     hook(base === 'busybox' ? 'extract' : 'essential', 'unpack-kernel', unpackKernel, { base, loaders }),
   ];
   if (recipe.hasNicFirmware) {
-    const sources = componentLines(recipe.distribution, recipe.suite, mirror, 'non-free-firmware', recipe.security);
+    const sources = componentLines(recipe, mirror, 'non-free-firmware');
     kernelHooks.push(
       hook('extract', 'unpack-firmware', unpackFirmware, {
         sources: sources.join('\n'),

@@ -1,7 +1,8 @@
-// Runs farm node or farm add-node in this process, and returns all that it prints.
+// Runs farm node, farm add-node or farm boot in this process, and returns all that it prints.
 import { Command } from 'commander';
 import { vi } from 'vitest';
 import { addNodeCommand } from '../../../src/cli/nodes/add-node.ts';
+import { bootCommand } from '../../../src/cli/nodes/boot.ts';
 import { nodeCommand } from '../../../src/cli/nodes/node.ts';
 
 export async function printedBy(directory: string, words: readonly string[]): Promise<string> {
@@ -16,6 +17,7 @@ export async function printedBy(directory: string, words: readonly string[]): Pr
     const program = new Command('farm')
       .option('-C, --directory <dir>')
       .addCommand(nodeCommand())
+      .addCommand(bootCommand())
       .addCommand(addNodeCommand());
     await program.parseAsync(['-C', directory, ...words], { from: 'user' });
   } finally {

@@ -25,3 +25,13 @@ it('blames no key if a proxy refuses the mirror, and says how to reach it direct
     hint: expect.stringContaining('Acquire::http::Proxy::HOST "DIRECT";'),
   });
 });
+
+it('names the key for security fixes if only their archive on the internet is out of reach', () => {
+  const unreachable = (url: string) =>
+    `E: Failed to fetch ${url}/InRelease  Temporary failure resolving 'deb.debian.org'`;
+  const security = unreachable('http://deb.debian.org/debian-security/dists/trixie-security');
+  expect(aptFailure([security], 'trixie')?.hint).toContain('security: none');
+  expect(aptFailure([unreachable('http://deb.debian.org/debian/dists/trixie'), security], 'trixie')?.hint).toMatch(
+    /^a build needs the internet or a mirror/,
+  );
+});

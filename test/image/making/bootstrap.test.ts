@@ -15,7 +15,7 @@ beforeEach(() => {
   for (const path of ['root/usr/lib', 'bin']) mkdirSync(join(top, path), { recursive: true });
   const programs = {
     'apt-cache': `cat "${top}/\${3%%[=/]*}/DEBIAN/control"`,
-    'apt-get': `shift 2; for each; do echo "$each" >>${top}/fetched; dpkg-deb -Znone --build "${top}/\${each%%[=/]*}" . >&2 || exit; done`,
+    'apt-get': `shift 2; [ ! -e "${top}/$1/error" ] || { cat "${top}/$1/error"; exit 100; }; for each; do echo "$each" >>${top}/fetched; dpkg-deb -Znone --build "${top}/\${each%%[=/]*}" . >&2 || exit; done`,
     depmod: `: >"$2/usr/lib/modules/$3/modules.dep"`,
   };
   for (const [name, script] of Object.entries(programs))
@@ -33,9 +33,9 @@ function offer(name: string, depends: string, ...paths: string[]): void {
 }
 
 /** Returns the names in the root's /lib/modules/RELEASE, the package that has provided the kernel, and the downloads. */
-function unpack(kernel: string) {
+function unpack(kernel: string, loaders = '') {
   const env = { PATH: `${top}/bin:${process.env['PATH']}`, MMDEBSTRAP_APT_CONFIG: '' };
-  const script = `kernel=${kernel}\nbase=busybox\nloaders=\naside_name=${stagingDirectoryName}\n${hook}`;
+  const script = `kernel=${kernel}\nbase=busybox\nloaders='${loaders}'\naside_name=${stagingDirectoryName}\n${hook}`;
   execFileSync('sh', ['-c', script, 'exec', join(top, 'root')], { env, stdio: 'pipe' });
   return {
     modules: readdirSync(join(top, 'root', modules)).sort(),
@@ -84,5 +84,23 @@ describe('a kernel and its modules', () => {
     offer(`linux-modules-${release}`, '', `${modules}/basic.ko`);
     offer(`linux-modules-extra-${release}`, image, `${modules}/extra.ko`);
     expect(unpack('linux-generic').modules).toEqual(['basic.ko', 'extra.ko', 'modules.dep']);
+  });
+});
+
+describe('the packages of boot loaders', () => {
+  const unpackWith = (error: string) => {
+    offer('linux-image-amd64', '', `boot/vmlinuz-${release}`, `${modules}/kernel/a.ko`);
+    offer('ipxe', '');
+    offer('pxelinux', '');
+    writeFileSync(join(top, 'pxelinux/error'), `E: Failed to fetch http://mirror.lan/pxelinux.deb  ${error}\n`);
+    return unpack('linux-image-amd64', 'memtest86+ pxelinux ipxe');
+  };
+
+  it('are left out if the release or the mirror lacks them', () => {
+    expect(unpackWith('404  Not Found').fetched).toEqual(['linux-image-amd64', 'busybox-static', 'ipxe']);
+  });
+
+  it('end the build if the download fails for another reason', () => {
+    expect(() => unpackWith('Connection timed out')).toThrow(/Failed to fetch .*timed out/);
   });
 });

@@ -1,0 +1,45 @@
+// Checks for `farm doctor` that the images in use have the loaders and programs that farm.yaml relies on.
+import { packageNames } from '../../../base/installed/packages.ts';
+import type { RootView } from '../../../image/fitting/root-view.ts';
+import { hasProgram, packageManagerOf } from '../../../image/fitting/traits.ts';
+import type { Farm } from '../../config/farm.ts';
+import { Images } from '../../images/images.ts';
+import { profileLoaderWarnings } from '../../images/missing-loaders.ts';
+import { bootingProfiles } from '../booting-nodes.ts';
+import type { Finding } from '../finding.ts';
+
+export function imageContentFindings(farm: Farm): readonly Finding[] {
+  const images = new Images(farm.directory, []);
+  const profiles = bootingProfiles(farm);
+  const ofLoaders = profiles.flatMap((profile) =>
+    [...profileLoaderWarnings(images, profile)].map(
+      ({ isNeeded, ...text }): Finding => ({
+        check: `image ${profile.image}`,
+        state: isNeeded ? 'bad' : 'warn',
+        ...text,
+      }),
+    ),
+  );
+  const ofPrograms = [...new Set(profiles.map(({ image }) => image))].flatMap((image) => {
+    const root = images.root(images.current(image));
+    return root === undefined ? [] : sshFindings(farm, image, root);
+  });
+  return [...new Map([...ofLoaders, ...ofPrograms].map((each) => [each.message, each])).values()];
+}
+
+/** An image without sshd was not meant for ssh between nodes. */
+function sshFindings({ sshBetweenNodes }: Farm, image: string, root: RootView): readonly Finding[] {
+  if (!sshBetweenNodes || !hasProgram(root, 'sshd')) return [];
+  const manager = packageManagerOf(root) ?? 'apt-get';
+  const finding = (message: string, packages: string): Finding => ({
+    check: `image ${image}`,
+    state: 'warn',
+    message: `image ${image} ${message}`,
+    hint: `build or import the image again with ${packages}, or set \`ssh_between_nodes: false\` in farm.yaml`,
+  });
+  const client = packageNames(manager, ['openssh-client']);
+  if (!hasProgram(root, 'ssh')) return [finding('has no ssh, so users and their jobs reach no other node', client)];
+  if (root.glob('usr/lib*/ssh/ssh-keysign', 'usr/lib*/openssh/ssh-keysign').length > 0) return [];
+  const signer = manager === 'dnf' ? 'openssh-keysign' : 'the package that has ssh-keysign';
+  return [finding('has no ssh-keysign, so ssh between nodes asks for a password', signer)];
+}
