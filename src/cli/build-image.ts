@@ -7,7 +7,7 @@ import { loadFarm } from '../farm/config/config.ts';
 import { imagesDirectory } from '../farm/config/directory.ts';
 import { featureSettings } from '../farm/config/features.ts';
 import { imageSecretFindings } from '../farm/explain/images/image-secrets.ts';
-import { missingLoaderWarnings } from '../farm/images/missing-loaders.ts';
+import { missingLoaderWarnings } from '../farm/explain/images/missing-loaders.ts';
 import { recipeIn } from '../farm/images/own-recipes.ts';
 import { idsForBuild, recordIds } from '../farm/images/recorded-ids.ts';
 import { findVersion } from '../farm/images/stored-images.ts';

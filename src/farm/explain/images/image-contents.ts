@@ -4,9 +4,9 @@ import type { RootView } from '../../../image/fitting/root-view.ts';
 import { hasProgram, packageManagerOf } from '../../../image/fitting/traits.ts';
 import type { Farm } from '../../config/farm.ts';
 import { Images } from '../../images/images.ts';
-import { profileLoaderWarnings } from '../../images/missing-loaders.ts';
 import { bootingProfiles } from '../booting-nodes.ts';
 import type { Finding } from '../finding.ts';
+import { profileLoaderWarnings } from './missing-loaders.ts';
 
 export function imageContentFindings(farm: Farm): readonly Finding[] {
   const images = new Images(farm.directory, []);

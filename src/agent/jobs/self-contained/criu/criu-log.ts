@@ -23,7 +23,7 @@ const knownErrors: readonly { readonly line: RegExp; readonly message: string; r
   },
   {
     // SOL_SOCKET, and SO_PASSCRED or SO_PASSSEC.
-    line: /^Can't get 1:(?:16|34) opt/,
+    line: /^sockets: Can't get 1:(?:16|34) opt/,
     message: "it has an IP socket, which this image's CRIU cannot save on Linux 6.16 or later",
     hint: 'use an image with CRIU 4.2, or install farm again with a C compiler (farm docs images/building#a-newer-kernel)',
   },

@@ -25,6 +25,11 @@ const logOfSocket = `(00.046966) Error (criu/util.c:1533): rlimit: Can't setup R
 `;
 
 describe("criu's report", () => {
+  it('of a socket option that a newer kernel refuses names the remedy', () => {
+    const log = "(00.1) Error (criu/sockets.c:630): sockets: Can't get 1:16 opt: Operation not supported\n";
+    expect(criuError('job.immovable', 'saved', log).hint).toContain('CRIU 4.2');
+  });
+
   it('has one line that gives the reason', () => {
     expect(findRootError(logOfSocket)).toBe('inet: Connected TCP socket, consider using --tcp-established option.');
     expect(findRootError('(00.016616) Error (criu/protobuf.c:72): Unexpected EOF on (empty-image)\n')).toBe(

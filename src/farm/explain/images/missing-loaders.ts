@@ -1,13 +1,11 @@
 // Says what does not work with an image that lacks a boot loader or the memory test.
-import { missingForChoice } from '../../boot/loader-choice.ts';
-import type { MissingLoader } from '../../image/boot/loader-packages.ts';
-import type { Profile } from '../config/farm.ts';
-import type { Images } from './images.ts';
+import { missingForChoice } from '../../../boot/loader-choice.ts';
+import type { MissingLoader } from '../../../image/boot/loader-packages.ts';
+import type { Profile } from '../../config/farm.ts';
+import type { Images } from '../../images/images.ts';
+import type { Finding } from '../finding.ts';
 
-interface Warning {
-  readonly message: string;
-  readonly hint: string;
-}
+type Warning = Pick<Finding, 'message'> & { readonly hint: string };
 
 const seeManual = '(farm docs images/building#missing-loaders)';
 
