@@ -33,7 +33,8 @@ export class DatagramServer {
   private readonly socket: Socket;
   private readonly limits: RpcLimits;
   private readonly events: DatagramEvents;
-  private inFlight = 0;
+  /** The calls that are waiting, by sender, xid and length. */
+  private readonly inFlight = new Set<string>();
   private state: 'open' | 'ending' | 'closed' = 'open';
   private settled: () => void = () => {};
 
@@ -49,7 +50,7 @@ export class DatagramServer {
     this.state = 'ending';
     return new Promise((resolve) => {
       this.settled = resolve;
-      if (this.inFlight === 0) resolve();
+      if (this.inFlight.size === 0) resolve();
     });
   }
 
@@ -62,13 +63,16 @@ export class DatagramServer {
   private handle(message: Buffer, from: Sender): void {
     const client = ipv4FromPeer(from.address);
     if (client === undefined || this.state !== 'open') return;
-    if (this.inFlight >= this.limits.datagramsInFlight) {
+    const key = `${client} ${from.port} ${message.toString('hex', 0, 4)} ${message.length}`;
+    // A client repeats a call that waits long, and its copies would use up the limit. One reply answers them all.
+    if (this.inFlight.has(key)) return;
+    if (this.inFlight.size >= this.limits.datagramsInFlight) {
       this.events.dropped(client, `more than ${this.limits.datagramsInFlight} calls under way`);
       return;
     }
     try {
       const reply = this.events.answer({ client, port: from.port, transport: 'udp' }, message);
-      if (reply instanceof Promise) this.sendLater(client, from, reply);
+      if (reply instanceof Promise) this.sendLater(key, client, from, reply);
       else this.send(client, from, reply);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
@@ -76,11 +80,11 @@ export class DatagramServer {
     }
   }
 
-  private sendLater(client: Ipv4, from: Sender, reply: Promise<Reply>): void {
-    this.inFlight += 1;
+  private sendLater(key: string, client: Ipv4, from: Sender, reply: Promise<Reply>): void {
+    this.inFlight.add(key);
     const done = () => {
-      this.inFlight -= 1;
-      if (this.inFlight === 0) this.settled();
+      this.inFlight.delete(key);
+      if (this.inFlight.size === 0) this.settled();
     };
     void reply.then(
       (settled) => {

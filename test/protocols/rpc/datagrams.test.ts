@@ -167,6 +167,17 @@ describe('the limits', () => {
     expect(decodeReply(await exchange(call(4, 0))).status).toBe(0);
   });
 
+  test('the retransmissions of a waiting call do not count against the limit', async () => {
+    const { port } = await start({ datagramsInFlight: 2 });
+    const { exchange, socket } = await dial(port);
+    const first = exchange(call(1, 3));
+    for (let copy = 0; copy < 3; copy++) socket.send(call(1, 3), port, '127.0.0.1');
+    expect(decodeReply(await exchange(call(2, 0))).status).toBe(0);
+    expect([waiting.length, events]).toEqual([1, []]);
+    for (const finish of waiting) finish();
+    expect(decodeReply(await first).status).toBe(0);
+  });
+
   test('calls in progress get their replies before the socket closes, if they finish in time', async () => {
     const service = await start();
     const { exchange } = await dial(service.port);
