@@ -1,5 +1,6 @@
 // The lower layer of a node's root: the image plus rendered overlays, immutable and shared by all nodes. Metadata is in
 // memory; file data is in the image's files or rendered from templates.
+import { isDeepStrictEqual } from 'node:util';
 import { TagIndex } from './tags/tag-index.ts';
 import type { TagClient } from './tags/tags.ts';
 import type { Attributes, DirectoryEntry, Name, ObjectId } from './tree.ts';
@@ -103,6 +104,16 @@ function firstAfter(entries: readonly DirectoryEntry[], cookie: number): number 
     else low = middle + 1;
   }
   return low;
+}
+
+/**
+ * Compares an object before and after the overlays were rendered again. The time of a directory that they add to is a
+ * hash of its entries (graft.ts), so those need no comparison.
+ */
+export function isSameBaseObject(one: BaseObject | undefined, other: BaseObject | undefined): boolean {
+  if (one === other) return true;
+  if (one === undefined || other === undefined) return false;
+  return isDeepStrictEqual({ ...one, directory: undefined }, { ...other, directory: undefined });
 }
 
 /** Returns the stored path of an object, tags included, without a leading slash; empty for the root. */

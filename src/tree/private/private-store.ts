@@ -7,7 +7,7 @@ import { SharedRun } from '../../base/disk/shared-run.ts';
 import { makeOwnedDirectory, makeOwnedDirectoryAsync } from '../../base/files/owner.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
 import { forEach, onDisk, runCooperatively, type Steps } from '../../base/steps.ts';
-import { type Base, type Content, lastPrivateNumber } from '../base.ts';
+import { type Base, type Content, isSameBaseObject, lastPrivateNumber } from '../base.ts';
 import { NumberMap } from '../large-maps.ts';
 import type { SeriesStart } from '../number-series.ts';
 import { allDone, ioError, type OpenFiles } from '../open-files.ts';
@@ -133,7 +133,7 @@ export class PrivateStore {
   /** Switches to the same image version with different overlays, within `exclusively`. `catchUp` persists that. */
   *replacingBase(base: Base): Steps {
     const earlier = this.currentBase;
-    const isSameObject = (id: ObjectId) => earlier.object(id) === base.object(id);
+    const isSameObject = (id: ObjectId) => isSameBaseObject(earlier.object(id), base.object(id));
     let isSame = true;
     yield* forEach(this.state.paths.keys(), (id) => {
       isSame &&= isSameObject(id) && isSameObject(base.object(id)?.parent ?? id);

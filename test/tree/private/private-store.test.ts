@@ -314,6 +314,19 @@ describe('rebasing', () => {
     expect([...tree.entries(at(tree, 'etc'), 0)]).toEqual([]);
   });
 
+  it('overlays that were only rendered again do not make a tree go through all its names', async () => {
+    const image = testImage('test/000000000001', layout);
+    const rendered = (motd: string) => graft(image, [overlay('etc/motd', motd)]);
+    const { tree, store } = open(temporaryDirectory(), rendered('old'));
+    await tree.change(at(tree, 'etc/motd'), { mode: 0o600 });
+    await tree.create(at(tree, 'etc'), 'own', { kind: 'file' }, {});
+    const directories = vi.spyOn(store.root.state.names, 'keys');
+    runToCompletion(store.replacingBase(rendered('old')));
+    expect(directories).not.toHaveBeenCalled();
+    runToCompletion(store.replacingBase(rendered('new')));
+    expect(directories).toHaveBeenCalled();
+  });
+
   it('new overlays are visible even in files and directories that the node has changed', async () => {
     const image = testImage('test/000000000001', layout);
     const { tree, store } = open(temporaryDirectory(), graft(image, [overlay('etc/motd', 'old')]));
