@@ -4,7 +4,7 @@ import { loadFeatureSettings } from '../config/features.ts';
 import { noConflicts } from '../machines/conflict-summary.ts';
 import { readRecord, type Scan, writeRecord } from './record.ts';
 import type { Rescan, ScanSources } from './scan.ts';
-import { basesStamp, journalStamp, nodeOfStamp, treesDirectory, treesStamp } from './stamps.ts';
+import { basesStamp, journalStamp, journalsStamp, nodeOfStamp, treesDirectory, treesStamp } from './stamps.ts';
 
 export interface ScanOptions {
   /** The default is `watched`. */
@@ -16,7 +16,7 @@ export interface ScanOptions {
 export type ScanRequest = ScanSources & ScanOptions;
 
 const noScan: Scan = {
-  head: { startedAt: 0, bases: '', trees: '', watched: [], summary: noConflicts },
+  head: { startedAt: 0, bases: '', trees: '', journals: '', watched: [], summary: noConflicts },
   details: () => ({ conflicts: [], unchecked: [], scanned: [] }),
 };
 
@@ -27,18 +27,21 @@ export async function currentConflicts({ rescan = 'watched', only, ...sources }:
   const top = treesDirectory(directory);
   const recorded = readRecord(directory);
   if (recorded === undefined && listDirectory(top).length === 0) return noScan;
-  const stamps = { bases: basesStamp(directory, builtinOverlays), trees: treesStamp(directory) };
-  const hasSameTrees = recorded?.head.trees === stamps.trees;
+  const stamps = {
+    bases: basesStamp(directory, builtinOverlays),
+    trees: treesStamp(directory),
+    journals: journalsStamp(top),
+  };
   const isUnchanged =
-    hasSameTrees &&
+    recorded?.head.trees === stamps.trees &&
+    recorded.head.journals === stamps.journals &&
     recorded.head.bases === stamps.bases &&
     recorded.head.watched.every((stamp) => stamp === journalStamp(top, nodeOfStamp(stamp)));
   if (rescan === 'watched' && isUnchanged) return recorded;
 
   const [{ scanTrees }] = await Promise.all([import('./scan.ts'), loadFeatureSettings()]);
   const { watched, summary, isComplete, ...details } = scanTrees(sources, recorded?.details(), {
-    // A tree that was restored or renamed may have conflicts although it is not watched.
-    rescan: rescan === 'watched' && !hasSameTrees ? 'written' : rescan,
+    rescan,
     only: only && new Set(only),
   });
   const head = { startedAt, ...stamps, watched, summary };

@@ -16,6 +16,7 @@ const readHead = objectSchema({
   /** The stamps of stamps.ts, taken before the scan. */
   bases: anyText,
   trees: text,
+  journals: text,
   /** The stamps of the trees in which a write can begin or end a conflict. */
   watched: listOf(all, text),
   summary: inner(readConflictSummary),
@@ -26,6 +27,7 @@ const readScannedTree = objectSchema({
   node: text,
   /** The stamp of base-stamps.ts. */
   base: text,
+  identity: text,
   journal: text,
   /** The content files that the node can change without a line in the journal, and their stamp. */
   written: listOf(all, nonNegative),

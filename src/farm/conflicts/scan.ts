@@ -14,14 +14,15 @@ import { privateTrees } from '../roots/private-directories.ts';
 import { baseStamps } from './base-stamps.ts';
 import { foldConflicts, summarize, type UncheckedTree, unfoldConflicts } from './fold.ts';
 import type { ScanDetails, ScanHead, ScannedTree } from './record.ts';
-import { contentsStamp, journalStamp, stampBeforeScan, treesDirectory } from './stamps.ts';
+import { contentsStamp, journalIdentity, journalStamp, stampBeforeScan, treesDirectory } from './stamps.ts';
 import { type Conflict, conflictsInRoot } from './tree-conflicts.ts';
 
 export type ScanSources = Pick<LiveFarmOptions, 'directory' | 'builtinOverlays' | 'programFiles' | 'accounts'>;
 
 /**
  * The trees that are scanned again although their base is the same. Running nodes write all the time, so `watched`
- * means only the written trees that have conflicts or an older image. `written` means all that a node has written to.
+ * means only the written trees that have conflicts or an older image, and those whose journal was replaced. `written`
+ * means all that a node has written to.
  */
 export type Rescan = 'watched' | 'written' | 'all';
 
@@ -85,8 +86,8 @@ function recordedResults(details: ScanDetails | undefined): ReadonlyMap<string, 
 /** An error may have gone away without a trace in the stamps. */
 function stillHolds(directory: string, { tree, error }: TreeResult, rescan: Rescan): boolean {
   if (rescan === 'all' || error !== undefined) return false;
-  if (rescan === 'watched' && !tree.isWatched) return true;
   const trees = treesDirectory(directory);
+  if (rescan === 'watched' && !tree.isWatched) return tree.identity === journalIdentity(trees, tree.node);
   return (
     tree.journal === journalStamp(trees, tree.node) && tree.contents === contentsStamp(trees, tree.node, tree.written)
   );
@@ -95,7 +96,8 @@ function stillHolds(directory: string, { tree, error }: TreeResult, rescan: Resc
 function scanTree(farm: Farm, node: Node, images: Images, base: string): TreeResult {
   const trees = treesDirectory(farm.directory);
   const startedAt = Date.now();
-  const stamps = { node: node.name, base, journal: stampBeforeScan(trees, node.name) };
+  const identity = journalIdentity(trees, node.name);
+  const stamps = { node: node.name, base, identity, journal: stampBeforeScan(trees, node.name) };
   try {
     const isCurrent = lastVersion(privateDirectory(farm.directory, node.name)) === images.current(node.profile.image);
     const found = conflictsInRoot(farm, node, images);

@@ -12,10 +12,10 @@ export function statStamp({ ino, size, ctimeMs }: Stats): string {
 }
 
 /** An error is a state of the file like any other. The scan reports it. */
-export function fileStamp(path: string): string {
+export function fileStamp(path: string, stampOf = statStamp): string {
   try {
     const stat = statSync(path, { throwIfNoEntry: false });
-    return stat === undefined ? 'none' : statStamp(stat);
+    return stat === undefined ? 'none' : stampOf(stat);
   } catch (error) {
     const code = systemCode(error);
     if (code === undefined) throw error;
@@ -35,7 +35,7 @@ export function basesStamp(directory: string, builtinOverlays: readonly string[]
     );
     return version === undefined ? [] : `${name}/${version}`;
   });
-  const files = [join(directory, configFile), ...builtinOverlays].map(fileStamp);
+  const files = [join(directory, configFile), ...builtinOverlays].map((path) => fileStamp(path));
   const all = [...versions, ...files, ...stampsBelow(overlayDirectory(directory))];
   return createHash('sha256').update(all.join('\n')).digest('hex');
 }
@@ -64,6 +64,17 @@ export function journalStamp(trees: string, node: string): string {
   return `${node} ${fileStamp(`${trees}/${node}/journal`)}`;
 }
 
+/** Changes when the journal is replaced, as by a revert or by the boot of another version, but not with a write. */
+export function journalIdentity(trees: string, node: string): string {
+  return fileStamp(`${trees}/${node}/journal`, ({ ino, birthtimeMs }) => `${ino} ${birthtimeMs}`);
+}
+
+/** Changes with the `journalIdentity` of any tree. */
+export function journalsStamp(trees: string): string {
+  const identities = listDirectory(trees).map((node) => journalIdentity(trees, node));
+  return createHash('sha256').update(identities.join('\n')).digest('base64url');
+}
+
 /** Longer than a tick of the kernel's clock, and than a write usually takes. */
 const settledMs = 1000;
 
@@ -90,7 +101,9 @@ export function stampBeforeScan(trees: string, node: string, now = Date.now()): 
 export function contentsStamp(trees: string, node: string, contents: readonly number[], scanStart?: number): string {
   if (contents.length === 0) return '';
   const paths = contents.map((content) => `${trees}/${node}/content/${content.toString(16)}`);
-  const stamp = createHash('sha256').update(paths.map(fileStamp).join('\n')).digest('base64url');
+  const stamp = createHash('sha256')
+    .update(paths.map((path) => fileStamp(path)).join('\n'))
+    .digest('base64url');
   if (scanStart === undefined) return stamp;
   const isBusy = (path: string) => (statSync(path, { throwIfNoEntry: false })?.ctimeMs ?? 0) > scanStart - settledMs;
   return paths.some(isBusy) ? 'busy' : stamp;

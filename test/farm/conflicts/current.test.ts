@@ -1,5 +1,5 @@
 // The record of conflicts saves the scan of a tree only while nothing has changed that the result depends on.
-import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
@@ -114,6 +114,18 @@ it('opens a tree without conflicts again after a write only if asked to', async 
   expect((await scan()).opened).toEqual([]);
   expect((await scan({ rescan: 'written' })).opened).toEqual(['n2']);
   expect((await scan({ rescan: 'written' })).opened).toEqual([]);
+});
+
+it('notices that a tree without conflicts was replaced by an older copy', async () => {
+  const journal = join(directory, 'state/private/n1/journal');
+  const older = readFileSync(journal);
+  rmSync(journal);
+  overlay('etc/motd$$HOST=n1$$', 'for n1\n');
+  await editMotd('n1');
+  expect((await scan()).inConflict).toBe('');
+  writeFileSync(`${journal}.copy`, older);
+  renameSync(`${journal}.copy`, journal);
+  expect(await scan()).toEqual({ opened: ['n1'], inConflict: 'n1' });
 });
 
 it('notices a write that adds no line to the journal', async () => {
