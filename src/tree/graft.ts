@@ -1,7 +1,8 @@
 // Merges rendered overlays into an image. The resulting `Base` shares unchanged objects with the image.
-import { createHash, type Hash } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { runToCompletion, type Steps } from '../base/steps.ts';
 import { type Base, BaseDirectory, type BaseObject, type Content, firstOverlayId, firstPrivateId } from './base.ts';
+import { hashedTime } from './timestamp.ts';
 import type { DirectoryEntry, Name, ObjectId, Timestamp } from './tree.ts';
 
 /** A rendered file of an overlay. Missing directories above it are created. */
@@ -111,7 +112,7 @@ export function* grafting(image: Base, files: readonly OverlayFile[]): Steps<Gra
       misplaced.push({ file, why: parent });
       continue;
     }
-    add(parent, objectFromOverlayFile(file, newId(file.path), parent, file.path.slice(slash + 1), image));
+    add(parent, objectFromOverlayFile(file, newId(file.path), parent, file.path.slice(slash + 1)));
     bytes += file.size;
   }
   let { byUser } = image;
@@ -153,9 +154,9 @@ function resolveSymlinkTarget(base: Base, link: BaseObject): string {
   return from.join('/');
 }
 
-function objectFromOverlayFile(file: OverlayFile, id: ObjectId, parent: ObjectId, name: Name, image: Base): BaseObject {
+function objectFromOverlayFile(file: OverlayFile, id: ObjectId, parent: ObjectId, name: Name): BaseObject {
   const { body } = file;
-  const time = contentTime(image.object(image.root)?.mtime.seconds ?? 0, body);
+  const time = contentTime(body);
   return {
     id,
     kind: body.kind === 'symlink' ? 'symlink' : 'file',
@@ -177,26 +178,17 @@ function objectFromOverlayFile(file: OverlayFile, id: ObjectId, parent: ObjectId
   };
 }
 
-/**
- * The nanoseconds are a content hash, so NFS clients invalidate their caches exactly when the content changes (RFC 1813
- * 4.11).
- */
-function contentTime(seconds: number, body: OverlayFile['body']): Timestamp {
+/** NFS clients invalidate their caches exactly when the content changes (RFC 1813 4.11). */
+function contentTime(body: OverlayFile['body']): Timestamp {
   const hash = createHash('sha256');
   if (body.kind === 'bytes') hash.update(body.bytes);
   else if (body.kind === 'symlink') hash.update(body.target);
   else hash.update(body.path).update(`\0${body.stamp ?? ''}`);
-  return hashedTime(seconds, hash);
+  return hashedTime(hash.digest());
 }
 
-/** The nanoseconds are a hash of the entries, so the time changes exactly when they do. */
+/** The time changes exactly when the entries do, or the image's time of the directory. */
 function directoryTime(time: Timestamp, entries: readonly DirectoryEntry[]): Timestamp {
-  return hashedTime(
-    time.seconds,
-    createHash('sha256').update(entries.map(({ id, name }) => `${id}\0${name}\0`).join('')),
-  );
-}
-
-function hashedTime(seconds: number, hash: Hash): Timestamp {
-  return { seconds, nanoseconds: hash.digest().readUInt32BE(0) % 1_000_000_000 };
+  const listing = entries.map(({ id, name }) => `${id}\0${name}\0`).join('');
+  return hashedTime(createHash('sha256').update(`${time.seconds}\0${listing}`).digest());
 }

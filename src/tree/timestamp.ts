@@ -35,3 +35,23 @@ export function nextTime({ seconds, nanoseconds }: Timestamp): Timestamp {
     ? { seconds: seconds + 1, nanoseconds: 0 }
     : { seconds, nanoseconds: nanoseconds + 1 };
 }
+
+/** Returns the time one second later, for programs that compare only whole seconds. */
+export function nextSecond({ seconds, nanoseconds }: Timestamp): Timestamp {
+  return { seconds: seconds + 1, nanoseconds };
+}
+
+/** Hashed times lie in the ten years from 2000, so they are in nobody's future. */
+const firstHashedSeconds = 946_684_800;
+const hashedRangeSeconds = 3650 * 86_400;
+
+/**
+ * Derives a file's time from a hash of its content, for files that must be the same in every build. The whole seconds
+ * depend on it too, because Python, rsync and others take a file with the same size and seconds for unchanged.
+ */
+export function hashedTime(hash: Buffer): Timestamp {
+  return {
+    seconds: firstHashedSeconds + (hash.readUInt32BE(4) % hashedRangeSeconds),
+    nanoseconds: hash.readUInt32BE(0) % 1_000_000_000,
+  };
+}

@@ -24,6 +24,7 @@ import { unpack } from '../root/unpack-root.ts';
 import { publicModulus } from '../sign.ts';
 import { bootstrap, requireMmdebstrap } from './bootstrap.ts';
 import { type BuildMode, chooseBuildMode } from './build-mode.ts';
+import { withContentTime } from './content-time.ts';
 import { finalizeImage } from './finalize.ts';
 import { dropFontCaches } from './font-caches.ts';
 import { filesForScripts, hostFiles, stagingDirectoryName } from './hooks.ts';
@@ -191,7 +192,8 @@ async function makeRoot(
   const added = new Set(files.map(({ path }) => path));
   dropFontCaches(root, added);
   stagingWriter.finish();
-  const entries = root.finish();
+  const ofRecipe = new Set(recipe.files.map(({ path }) => path));
+  const entries = root.finish().map((entry) => (ofRecipe.has(entry.path) ? withContentTime(entry) : entry));
   writeFileSync(join(building, 'root.mtree'), formatMtree(entries));
   // Recipe files do not inherit the attributes of files they replace.
   const kept = new Map([...attributes].filter(([path]) => !added.has(path)));

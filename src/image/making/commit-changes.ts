@@ -23,6 +23,7 @@ import { requireSquashTools } from '../root/squash.ts';
 import { unpack } from '../root/unpack-root.ts';
 import { isSignedWith, publicModulus, readImageKey } from '../sign.ts';
 import { installedPackages } from './build.ts';
+import { withContentTime } from './content-time.ts';
 import { type ImageChroot, readChangedRoot } from './enter.ts';
 import { finalizeImage } from './finalize.ts';
 import { dropFontCaches } from './font-caches.ts';
@@ -89,7 +90,7 @@ export async function commitChanges(options: ChangeOptions, close: () => void): 
   const written = [...root.paths()].flatMap((path) => root.entry(path) ?? []);
   const changed = pathChanges(before, written).map(({ path }) => path);
   dropFontCaches(root, changed);
-  const entries = preserveTimes(before, root.finish());
+  const entries = preserveTimes(before, root.finish(), manifest.epoch);
   writeFileSync(join(building, 'root.mtree'), formatMtree(entries));
   onProgress(steps[1]);
   const rootDirectory = join(building, 'root');
@@ -137,13 +138,22 @@ export async function commitChanges(options: ChangeOptions, close: () => void): 
   return { ...image, losingCapabilities };
 }
 
-/** Restores the mtimes of unchanged paths, including directories whose entries changed. */
-export function preserveTimes(before: readonly ManifestEntry[], after: readonly ManifestEntry[]): ManifestEntry[] {
+/**
+ * Restores the mtimes of unchanged paths, including directories whose entries changed. An edited file whose time was
+ * clamped to `epoch` gets another, if its size does not tell of the change.
+ */
+export function preserveTimes(
+  before: readonly ManifestEntry[],
+  after: readonly ManifestEntry[],
+  epoch = Number.POSITIVE_INFINITY,
+): ManifestEntry[] {
   const changed = new Set(pathChanges(before, after).map(({ path }) => path));
-  const times = new Map(before.map(({ path, mtime }) => [path, mtime]));
-  return after.map((entry) =>
-    changed.has(entry.path) ? entry : { ...entry, mtime: times.get(entry.path) ?? entry.mtime },
-  );
+  const earlier = new Map(before.map((entry) => [entry.path, entry]));
+  return after.map((entry) => {
+    const old = earlier.get(entry.path);
+    if (!changed.has(entry.path)) return { ...entry, mtime: old?.mtime ?? entry.mtime };
+    return old?.size === entry.size && entry.mtime.seconds >= epoch ? withContentTime(entry) : entry;
+  });
 }
 
 /** Returns true if the root has a kernel that is new or has changed. */

@@ -39,6 +39,17 @@ describe('a path untouched by the command keeps its mtime:', () => {
     expect(preserveTimes([before], [after])).toEqual([{ ...after, mtime: at(seconds) }]);
   });
 
+  test('an edit that keeps the size gets a time of its own in place of the epoch', () => {
+    const secondsOf = (digit: string) =>
+      preserveTimes([file], [{ ...file, sha256: digit.repeat(64) }], 1)[0]?.mtime.seconds;
+    expect(new Set([file.mtime.seconds, secondsOf('b'), secondsOf('c'), secondsOf('c')]).size).toBe(3);
+  });
+
+  test('an empty file, which may be a stamp, has the epoch', () => {
+    const stamp = { ...file, size: 0, sha256: 'e'.repeat(64) };
+    expect(preserveTimes([stamp], [{ ...stamp, mode: 0o600 }], 1)[0]?.mtime).toEqual(file.mtime);
+  });
+
   test('a new path has its own mtime', () => {
     expect(preserveTimes([directory], [directory, { ...file, mtime: at(5) }])).toEqual([
       directory,

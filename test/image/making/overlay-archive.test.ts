@@ -49,7 +49,7 @@ function list(archive: Buffer): readonly string[] {
   return text
     .trim()
     .split('\n')
-    .map((line) => line.replace(/\s+/g, ' ').replace(/ 1970-01-01 00:00/, ''));
+    .map((line) => line.replace(/\s+/g, ' ').replace(/ \d{4}-\d\d-\d\d \d\d:\d\d/, ''));
 }
 
 describe('the overlay archive of a node', () => {
