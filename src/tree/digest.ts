@@ -15,6 +15,8 @@ export const absent: Digest = '-';
 /** The digest of what could not be read, or was not recorded. It equals no digest, not even itself. */
 export const unknown: Digest = '?';
 export const unknownDirectory: Digest = 'd?';
+/** Ends the recorded digest at a name where the node had files of the base that could not be kept. */
+export const lostMark = '!?';
 
 /** A number holds this many hex digits of a SHA-256. */
 const hashDigits = 13;

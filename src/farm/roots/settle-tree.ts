@@ -5,7 +5,6 @@ import type { Log } from '../../base/log.ts';
 import type { LayeredTree } from '../../tree/private/layered-tree.ts';
 import type { PrivateStore } from '../../tree/private/private-store.ts';
 import { isAtOrBelow, type Root } from '../../tree/private/root.ts';
-import { dropCopies } from '../../tree/updates/boot.ts';
 import type { TreeConflict } from '../../tree/updates/conflicts.ts';
 import { forgetChanges, keepMore, keptPaths } from '../../tree/updates/forget.ts';
 import type { Node } from '../config/farm.ts';
@@ -31,7 +30,6 @@ export async function settleAtBoot({ node, store, tree }: OpenTree, clock: Clock
     await store.leftOpen.removeFrom(tree);
     const keptIn = await forgetChanges(store, exceptions(node), clock.now());
     if (keptIn !== undefined) log('info', 'private.set-aside', { node: node.name, directory: keptIn });
-    await dropCopies(store, clock.now());
   } catch (error) {
     const hint = `check the disk of state/private, and restart ${node.name}`;
     log('error', 'private.unsettled', { node: node.name, error: errorMessage(error), hint });

@@ -274,7 +274,7 @@ export class NodeViews implements NfsExports {
     return this.work.open(node.name, async () => {
       if (known !== undefined) await this.release(known);
       const store = await this.openView(node, version, base, client, true);
-      // A boot first drops the copies that the node has not changed, which a correction would make its own.
+      // A boot corrects the files once the tree has been settled.
       if (!isBoot) await this.enforce(node.name, store);
     });
   }

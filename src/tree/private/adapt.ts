@@ -1,17 +1,20 @@
 // Adapts a private state to another image version or to other overlays.
 import { systemCode } from '../../base/errors.ts';
 import { forEach, type Steps } from '../../base/steps.ts';
-import type { Base } from '../base.ts';
+import { type Base, firstPrivateId } from '../base.ts';
 import type { Change } from './changes.ts';
 import { journalFormat } from './changes.ts';
-import { type ImageHistory, inferOrigins, type StoredBase, versionOf } from './infer-origins.ts';
+import { findEdits, isInPlace } from './edits.ts';
+import { type ImageHistory, inferOrigins, type StoredBase } from './infer-origins.ts';
+import { type Copier, detach, endangered, withoutData } from './keeping/detach.ts';
 import { mergeable, mergeDirectories } from './merge-directories.ts';
+import { lostOrigin } from './origins.ts';
 import type { PrivateState } from './private-state.ts';
 import { rebase, withPath } from './rebase.ts';
 import { reconcile } from './reconcile.ts';
-import { renumber } from './renumber.ts';
+import { doubtOwners, renumber } from './renumber.ts';
 import type { Root } from './root.ts';
-import type { PrivateObject } from './rows.ts';
+import { isSillyName } from './silly-renames.ts';
 import { copyOf } from './snapshot.ts';
 
 export interface Adapted {
@@ -41,52 +44,67 @@ function readable(versions: readonly StoredBase[]): readonly StoredBase[] {
   });
 }
 
-/** Adapts a state that was just read from its journal, and may change it. `journalMadeMs` is for `inferOrigins`. */
+/**
+ * Adapts a state that was just read from its journal, and may change it. `journalMadeMs` is for `inferOrigins`. A state
+ * that will be served needs `copy`.
+ */
 export function* adaptStored(
   root: Root,
   history: ImageHistory,
   journalMadeMs = Number.POSITIVE_INFINITY,
+  copy: Copier = withoutData,
 ): Steps<Adapted> {
   const { start } = root.state;
   const isOtherVersion = start !== undefined && start.version !== root.base.version;
   const isOldFormat = start !== undefined && start.format === undefined;
   const versions =
     (isOtherVersion || isOldFormat) && root.state.objects.size > 0 ? readable(history(start.version)) : [];
-  const last = isOtherVersion ? versions[0]?.load() : undefined;
-  const earlier = last?.version === start?.version ? last : undefined;
-  const state = yield* rebase(root, earlier);
-  const rebased = { ...root, state };
-  let isRewritten = state !== root.state || isOtherVersion;
-  if (isOldFormat && (yield* inferOrigins(rebased, versions, journalMadeMs))) isRewritten = true;
-  if (start !== undefined) state.start = { ...start, version: root.base.version, format: journalFormat };
-  const renumberFrom = function* (base: Base | undefined, isChosen?: (object: PrivateObject) => boolean) {
-    // With its own copy of a list of accounts, the node sees the same ids before and after.
-    const before = base && { ...root, base, state: yield* rebase({ ...root, base }) };
-    if (before !== undefined && (yield* renumber(before, rebased, isChosen))) isRewritten = true;
-  };
-  // Format 1 kept the ids of the version with which each file was written.
-  const numbering = (object: PrivateObject) => versionOf(versions, object, journalMadeMs);
-  if (!isOldFormat) yield* renumberFrom(earlier);
-  else
-    for (const version of yield* distinct(state, numbering))
-      yield* renumberFrom(version.load(), (object) => numbering(object) === version);
-  const merges = (yield* mergeable(rebased)).length > 0;
-  if (merges) yield* mergeDirectories(rebased);
-  return yield* reconciled(rebased, isRewritten || merges);
+  const last = isOtherVersion ? versions[0]?.load() : root.base;
+  const booted = start === undefined || last?.version === start.version ? last : undefined;
+  // The overlays may have changed since the tree was open, so even the booted version needs a rebase.
+  const overBooted = { ...root, base: booted ?? root.base };
+  const before = { ...overBooted, state: yield* rebase(overBooted) };
+  const isCompleted = isOldFormat && (yield* inferOrigins(before, { versions, booted, journalMadeMs }));
+  const after = isOtherVersion ? yield* onOtherVersion(before, root.base, copy) : before;
+  if (start !== undefined) after.state.start = { ...start, version: root.base.version, format: journalFormat };
+  const merges = (yield* mergeable(after)).length > 0;
+  if (merges) yield* mergeDirectories(after);
+  return yield* reconciled(after, after.state !== root.state || isOtherVersion || isCompleted || merges);
 }
 
-function* distinct<Value>(state: PrivateState, pick: (object: PrivateObject) => Value | undefined): Steps<Set<Value>> {
-  const found = new Set<Value>();
-  yield* forEach(state.objects.values(), (object) => {
-    const value = pick(object);
-    if (value !== undefined) found.add(value);
+/** If the version that the node had is gone, `before` is over `next` already. */
+function* onOtherVersion(before: Root, next: Base, copy: Copier): Steps<Root> {
+  if (before.base === next) {
+    yield* doubtOwners(before);
+    yield* doubtMoved(before);
+    return before;
+  }
+  yield* detach(before, yield* endangered(before, next), copy);
+  const after = { ...before, base: next, state: yield* rebase({ ...before, base: next }, before.base) };
+  yield* renumber(before, after);
+  return after;
+}
+
+/** Makes conflicts of the base's objects that the node has moved or linked, since they may have been different. */
+function* doubtMoved(root: Root): Steps {
+  const { state } = root;
+  const moved = yield* findEdits(root, (edit) => (edit.id ?? firstPrivateId) < firstPrivateId && !isInPlace(edit));
+  yield* forEach(moved, ({ id, directory, name }) => {
+    const [object, names] = [id === undefined ? undefined : state.objects.get(id), state.names.get(directory)];
+    if (object !== undefined && typeof object.content !== 'number' && !isSillyName(name))
+      names?.setOrigin(name, lostOrigin(object, names.origins?.get(name)));
   });
-  return found;
 }
 
 /** Adapts a state that is being served over `earlier` to other overlays, and leaves it unchanged. */
-export function* adaptServed(root: Root, earlier: Base): Steps<Adapted> {
-  let state = yield* rebase(root, earlier);
+export function* adaptServed(root: Root, earlier: Base, copy: Copier): Steps<Adapted> {
+  let { state } = root;
+  const found = yield* endangered({ ...root, base: earlier }, root.base);
+  if (found.chosen.length > 0) {
+    state = yield* copyOf(state);
+    yield* detach({ ...root, state, base: earlier }, found, copy);
+  }
+  state = yield* rebase({ ...root, state }, earlier);
   if ((yield* mergeable({ ...root, state })).length > 0) {
     if (state === root.state) state = yield* copyOf(state);
     yield* mergeDirectories({ ...root, state });

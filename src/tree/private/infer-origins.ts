@@ -1,9 +1,12 @@
 // Completes a tree of format 1, which has neither origins nor overrides, from the stored versions of its image.
+// It changes no file, owner or mode. Where the versions leave a doubt, it records an unknown origin, which is a conflict.
 import { forEach, type Steps } from '../../base/steps.ts';
-import { type Base, type BaseObject, basePath, firstOverlayId, firstPrivateId, resolveBasePath } from '../base.ts';
+import { type Base, basePath, firstOverlayId, firstPrivateId, resolveBasePath } from '../base.ts';
 import { absent, baseDigest, type Digest, isDirectoryDigest, unknown, unknownDirectory } from '../digest.ts';
 import { type Edit, findEdits, isInPlace } from './edits.ts';
 import { originOf } from './origins.ts';
+import { PrivateState } from './private-state.ts';
+import { type Accounts, accountsOf, changedIds, changeOwners, hasOwnAccounts, idKeys } from './renumber.ts';
 import { baseAt, isShadowed, objectOf, plainName, type Root } from './root.ts';
 import { type Origin, type PrivateObject, permissionKeys, unknownValue } from './rows.ts';
 
@@ -16,10 +19,18 @@ export interface StoredBase {
 /** Lists the stored versions of an image: the given one first, unless it is gone, and then the others, newest first. */
 export type ImageHistory = (version: string) => readonly StoredBase[];
 
+interface Past {
+  readonly versions: readonly StoredBase[];
+  /** The version that the tree records; undefined if it is gone. */
+  readonly booted: Base | undefined;
+  readonly journalMadeMs: number;
+}
+
 /** Changes a rebased state that is not being served. Returns true if it has added anything. */
-export function* inferOrigins(root: Root, history: readonly StoredBase[], journalMadeMs: number): Steps<boolean> {
+export function* inferOrigins(root: Root, past: Past): Steps<boolean> {
   const { state } = root;
-  let hasChanged = [yield* addWhiteouts(root), yield* inferOverrides(root, history)].includes(true);
+  const { versions: history, journalMadeMs } = past;
+  let hasChanged = [yield* addWhiteouts(root), yield* inferOverrides(root, past)].includes(true);
   for (const edit of yield* findEdits(root, (each) => mayHide(root, each))) {
     const origin = yield* inferredOrigin(root, edit, history, journalMadeMs);
     if (origin === undefined) continue;
@@ -27,6 +38,29 @@ export function* inferOrigins(root: Root, history: readonly StoredBase[], journa
     if (copy === undefined) state.names.get(edit.directory)?.setOrigin(edit.name, origin);
     else state.set({ ...copy, origin: origin.digest });
     hasChanged = true;
+  }
+  return (yield* doubtEarlierIds(root, past)) || hasChanged;
+}
+
+/** Format 1 never renumbered, so a file may have the id that its account had in an earlier version. */
+function* doubtEarlierIds(root: Root, { versions, journalMadeMs }: Past): Steps<boolean> {
+  let hasChanged = false;
+  for (const key of idKeys) {
+    if (hasOwnAccounts(root, key)) continue;
+    const now = yield* accountsOf(root, key);
+    const changes: { readonly builtMs: number; readonly ids: ReadonlyMap<number, number> }[] = [];
+    for (const { builtMs, load } of now.size === 0 ? [] : versions) {
+      const base = load();
+      const earlier: Accounts = base ? yield* accountsOf({ ...root, base, state: new PrivateState() }, key) : now;
+      const ids = changedIds(earlier, now);
+      const used = new Set(earlier.values());
+      if (ids.size > 0) changes.push({ builtMs, ids: new Map([...ids].filter(([id]) => used.has(id))) });
+    }
+    const isDoubtful = (object: PrivateObject) =>
+      milliseconds(object) < journalMadeMs &&
+      changes.some(({ builtMs, ids }) => builtMs <= milliseconds(object) && ids.has(object[key]));
+    const newId = (object: PrivateObject) => (isDoubtful(object) ? unknownValue : undefined);
+    if (changes.length > 0 && (yield* changeOwners(root, key, newId))) hasChanged = true;
   }
   return hasChanged;
 }
@@ -62,15 +96,6 @@ function milliseconds({ ctime }: Pick<PrivateObject, 'ctime'>): number {
  */
 function versionsAt(history: readonly StoredBase[], timeMs: number, journalMadeMs: number): readonly StoredBase[] {
   return timeMs >= journalMadeMs ? history.slice(0, 1) : history.filter(({ builtMs }) => builtMs <= timeMs).slice(0, 2);
-}
-
-/** Returns the version that the node most likely had at its last change of an object. */
-export function versionOf(
-  history: readonly StoredBase[],
-  object: PrivateObject,
-  journalMadeMs: number,
-): StoredBase | undefined {
-  return versionsAt(history, milliseconds(object), journalMadeMs)[0] ?? history[0];
 }
 
 /** Takes the origin from the version that the node had at its last change of the path. */
@@ -111,30 +136,32 @@ function* commonDigest(
 }
 
 /**
- * A value that a stored version has was copied from it. Any other is the node's. If the tree is older than all those
- * versions, an owner may also stem from one that is gone, and is reported as a conflict.
+ * An owner or mode follows the base only if each version that the node may have had agrees with it. Any other is the
+ * node's. That is a conflict if it differs from the booted version's and may have been copied from another.
  */
-function* inferOverrides({ state, base }: Root, history: readonly StoredBase[]): Steps<boolean> {
-  const firstBuiltMs = Math.min(...history.map(({ builtMs }) => builtMs));
+function* inferOverrides({ state, base }: Root, { versions, booted }: Past): Steps<boolean> {
+  const firstBuiltMs = Math.min(...versions.map(({ builtMs }) => builtMs));
   let isOlder = false;
   yield* forEach(state.objects.values(), (object) => {
     // An unchanged copy has the base's ctime.
     isOlder ||= object.id >= firstPrivateId && milliseconds(object) < firstBuiltMs;
   });
-  const inVersion = (stored: StoredBase | undefined, below: BaseObject) => {
-    const earlier = stored?.load();
-    return earlier && resolveBasePath(earlier, basePath(base, below));
-  };
   let hasChanged = false;
   yield* forEach(state.objects.others.values(), (object) => {
     const below = object.id < firstPrivateId && object.overrides === undefined ? base.object(object.id) : undefined;
     if (below === undefined) return;
-    const set = permissionKeys.filter(
-      (key) => object[key] !== below[key] && !history.some((stored) => inVersion(stored, below)?.[key] === object[key]),
-    );
+    const earlier = versions.flatMap(({ builtMs, load }) => {
+      const version = builtMs <= milliseconds(object) ? load() : undefined;
+      return (version && resolveBasePath(version, basePath(base, below))) ?? [];
+    });
+    const set = permissionKeys.filter((key) => [below, ...earlier].some((each) => each[key] !== object[key]));
     if (set.length === 0) return;
-    const last = inVersion(history[0], below) ?? below;
-    const overrides = set.map((key) => [key, isOlder && key !== 'mode' ? unknownValue : last[key]]);
+    const mayBeCopied = (key: (typeof permissionKeys)[number]) =>
+      booted === undefined || (isOlder && key !== 'mode') || earlier.some((each) => each[key] === object[key]);
+    const overrides = set.map((key) => [
+      key,
+      object[key] !== below[key] && mayBeCopied(key) ? unknownValue : below[key],
+    ]);
     state.set({ ...object, overrides: Object.fromEntries(overrides) });
     hasChanged = true;
   });

@@ -2,7 +2,7 @@
 // node's (docs/decisions/nfs.md).
 import type { Steps } from '../../base/steps.ts';
 import { type BaseObject, firstPrivateId } from '../base.ts';
-import { baseDigest, type Digest } from '../digest.ts';
+import { baseDigest, type Digest, isDirectoryDigest, lostMark, unknown } from '../digest.ts';
 import type { Change } from './changes.ts';
 import { baseEntry, isShadowed, type Root } from './root.ts';
 import { type Origin, type Overrides, type PrivateObject, permissionKeys } from './rows.ts';
@@ -15,9 +15,10 @@ export function hidesBase(root: Root, changes: readonly Change[]): boolean {
 function newlyHidden(root: Root, change: Change): BaseObject | undefined {
   const { state, base } = root;
   if ('put' in change) {
-    const { id, content } = change.put;
-    if (id >= firstPrivateId || typeof content !== 'number') return undefined;
-    const below = typeof state.objects.get(id)?.content === 'number' ? undefined : base.object(id);
+    const { id, content, overrides, origin } = change.put;
+    const isFirstWrite = typeof content === 'number' && typeof state.objects.get(id)?.content !== 'number';
+    const isFirstSetting = content === 'base' && overrides !== undefined && origin === undefined;
+    const below = id < firstPrivateId && (isFirstWrite || isFirstSetting) ? base.object(id) : undefined;
     return below === undefined || isShadowed(root, below) ? undefined : below;
   }
   const place = 'name' in change ? change.name : 'whiteout' in change ? change.whiteout : undefined;
@@ -37,6 +38,10 @@ export function* withOrigins(root: Root, changes: readonly Change[]): Steps<read
       completed.push(change);
       continue;
     }
+    if ('put' in change && change.put.content === 'base') {
+      completed.push({ ...change, put: { ...change.put, origin: unknown } });
+      continue;
+    }
     const copy = root.state.objects.get(below.id);
     const earlier = typeof copy?.content === 'number' ? copy.origin : undefined;
     const digest = earlier ?? (yield* baseDigest(root.base, root.client, below));
@@ -53,41 +58,40 @@ export function originOf(digest: Digest, { mode, uid, gid }: Permissions, overri
   return { digest, mode, uid, gid, ...overrides };
 }
 
-/** Returns an object's overrides after a SETATTR. Setting the base's value makes it follow the base again. */
+/** Makes a name a conflict, because the node had files of the base there that could not be kept. */
+export function lostOrigin(object: Permissions, earlier?: Origin): Origin {
+  return originOf(isDirectoryDigest(earlier?.digest) ? `d${lostMark}` : lostMark, object);
+}
+
+/** Returns an object's overrides after a SETATTR. A value that the node has changed is its own, whatever it is. */
 export function overridesAfter(
   object: PrivateObject,
   wanted: Permissions,
   below: BaseObject | undefined,
 ): Overrides | undefined {
-  if (below === undefined && object.overrides === undefined) return undefined;
+  const changed = permissionKeys.filter((key) => wanted[key] !== object[key]);
+  if (changed.length === 0 || (below === undefined && object.overrides === undefined)) return object.overrides;
   const overrides = { ...object.overrides };
-  for (const key of permissionKeys) {
-    if (wanted[key] === object[key]) continue;
-    if (wanted[key] === below?.[key]) delete overrides[key];
-    else overrides[key] = below?.[key] ?? overrides[key] ?? object[key];
-  }
-  return below !== undefined && Object.keys(overrides).length === 0 ? undefined : overrides;
+  for (const key of changed) overrides[key] = below?.[key] ?? overrides[key] ?? object[key];
+  return overrides;
 }
 
-/** What mkdir gives when nobody has chosen anything. */
+/** Owner and mode of an ordinary directory. */
 export const plainDirectory = { mode: 0o755, uid: 0, gid: 0 } as const;
 
-/** Returns the overrides that a private directory has once it merges with one of the base. */
+/** Returns the overrides that a private directory has once it merges. The node has set all of one that it has made. */
 export function directoryOverrides(directory: PrivateObject): Overrides {
-  const chosen = permissionKeys.filter((key) => directory[key] !== plainDirectory[key]);
-  return directory.overrides ?? Object.fromEntries(chosen.map((key) => [key, plainDirectory[key]]));
+  return directory.overrides ?? plainDirectory;
 }
 
-const setIdBits = 0o6000;
-
-/** Gives a copy the base's owner and mode, except for those that the node has set. */
+/**
+ * Gives a copy the base's owner and mode, except for those that the node has set. A file that the node has written keeps
+ * its own, since the base's could disclose it or make it setuid.
+ */
 export function withBasePermissions(object: PrivateObject, below: BaseObject): PrivateObject {
   const changed = permissionKeys.filter((key) => object.overrides?.[key] === undefined && object[key] !== below[key]);
   if (changed.length === 0) return object;
   const valuesOf = (from: Permissions) => Object.fromEntries(changed.map((key) => [key, from[key]]));
-  const followed: PrivateObject = { ...object, ...valuesOf(below) };
-  // A program that the node wrote must not gain rights. It is reported as a conflict instead.
-  if (typeof object.content === 'number' && (followed.mode & setIdBits) !== 0)
-    return { ...object, overrides: { ...object.overrides, ...valuesOf(object) } };
-  return followed;
+  if (typeof object.content === 'number') return { ...object, overrides: { ...object.overrides, ...valuesOf(object) } };
+  return { ...object, ...valuesOf(below) };
 }

@@ -17,6 +17,8 @@ import { type Adapted, adaptServed, adaptStored, noHistory } from './adapt.ts';
 import { type Change, journalFormat } from './changes.ts';
 import { Contents, reopenedTree } from './contents.ts';
 import type { ImageHistory } from './infer-origins.ts';
+import { copierInto } from './keeping/copier.ts';
+import { type Copier, isMovedDirectory } from './keeping/detach.ts';
 import { hidesBase, withOrigins } from './origins.ts';
 import type { PrivateNames } from './private-names.ts';
 import { PrivateState, roundUpToBlocks, type Usage } from './private-state.ts';
@@ -86,7 +88,7 @@ export class PrivateStore {
     );
     try {
       yield* store.recovery.begin(store.state, store.unused);
-      yield* store.adopt(yield* adaptStored(store.root, history, journalMadeMs(directory)));
+      yield* store.adopt(yield* adaptStored(store.root, history, journalMadeMs(directory), store.copier));
       return store;
     } catch (error) {
       void Promise.allSettled([store.abandon()]); // only releases the descriptor; the caller gets the original error
@@ -132,14 +134,23 @@ export class PrivateStore {
 
   /** Switches to the same image version with different overlays, within `exclusively`. `catchUp` persists that. */
   *replacingBase(base: Base): Steps {
-    const earlier = this.currentBase;
+    const { root, base: earlier } = this;
     const isSameObject = (id: ObjectId) => isSameBaseObject(earlier.object(id), base.object(id));
     let isSame = true;
     yield* forEach(this.state.paths.keys(), (id) => {
-      isSame &&= isSameObject(id) && isSameObject(base.object(id)?.parent ?? id);
+      isSame &&= isSameObject(id) && isSameObject(base.object(id)?.parent ?? id) && !isMovedDirectory(root, id);
     });
-    if (!isSame) yield* this.adopt(yield* adaptServed({ ...this.root, base }, earlier), base);
+    if (!isSame) yield* this.adopt(yield* adaptServed({ ...root, base }, earlier, this.copier), base);
     this.currentBase = base;
+  }
+
+  private get copier(): Copier {
+    const target = {
+      copy: (source: Content, size: number) => this.copy(source, size),
+      dispose: (content: number) => this.dispose(content),
+      sync: () => this.contents.syncPromised(),
+    };
+    return copierInto(target, this.client.host);
   }
 
   /** On a full disk the result stays in memory only, so nodes can keep reading. */

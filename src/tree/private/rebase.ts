@@ -4,16 +4,18 @@ import { type Base, type BaseObject, basePath, firstPrivateId, lastPrivateNumber
 import { parseTaggedName } from '../tags/tags.ts';
 import type { Name, ObjectId } from '../tree.ts';
 import type { Change } from './changes.ts';
-import { originOf, plainDirectory } from './origins.ts';
+import { lostOrigin, originOf, plainDirectory } from './origins.ts';
 import { PrivateState } from './private-state.ts';
 import { copiedUp } from './reconcile.ts';
-import { isShadowed, type Root } from './root.ts';
+import { baseEntry, isShadowed, type Root } from './root.ts';
 import type { Origin, PrivateObject } from './rows.ts';
+import { isSillyName } from './silly-renames.ts';
 
 /**
- * Matches changed base objects by their recorded paths. One missing from the new base becomes private if the node wrote
- * data or entries to it; otherwise its changes are dropped. Returns the state itself if no id changes. The `earlier`
- * base gives owner and mode to the directories that become private only because they lead to such an object.
+ * Matches changed base objects by their recorded paths. One missing from the new base becomes private if the node has
+ * changed it. A file whose data was the old base's cannot, and leaves a conflict; `detach` copies those beforehand.
+ * Returns the state itself if no id changes. The `earlier` base gives owner and mode to the directories that become
+ * private only because they lead to such an object.
  */
 export function* rebase(root: Root, earlier?: Base): Steps<PrivateState> {
   const rebaser = new Rebaser(root, earlier);
@@ -41,6 +43,10 @@ function lastName(path: string): Name {
   return parseTaggedName(stored)?.plain ?? stored;
 }
 
+function parentPath(path: string): string {
+  return path.slice(0, Math.max(0, path.lastIndexOf('/')));
+}
+
 /** A directory remembers which attributes are the node's, since it merges again if the base regains it. */
 function orphaned(object: PrivateObject): PrivateObject {
   const overrides = object.kind === 'directory' ? { ...object.overrides } : undefined;
@@ -57,8 +63,10 @@ class Rebaser {
   private readonly ids = new Map<ObjectId, ObjectId | undefined>();
   /** Objects missing from the new base that become private, by old path. */
   private readonly orphans = new Map<string, ObjectId>();
-  /** New ids of base objects that the node renamed or linked. */
-  private readonly named = new Set<ObjectId>();
+  /** The number of names that the node has given to base objects, by their old ids. */
+  private readonly named = new Map<ObjectId, number>();
+  /** The orphans that the node has named, or whose owner or mode it has set. */
+  private readonly wanted = new Set<ObjectId>();
   /** New ids of base files that have the node's data. */
   private readonly written = new Set<ObjectId>();
 
@@ -88,15 +96,22 @@ class Rebaser {
 
   private find(id: ObjectId, path: string): ObjectId | undefined {
     const object = this.from.objects.get(id);
-    const existing = resolveBasePath(this.base, path);
-    if (object === undefined) return existing?.id;
-    // A new tagged version must not make the node's own data disappear.
-    const isHidden = existing !== undefined && object.origin !== undefined && isShadowed(this.root, existing);
+    const stored = resolveBasePath(this.base, path);
+    if (object === undefined) return stored?.id;
+    // Owner and mode hold for whichever tagged version the node gets now, but its data must not disappear under one.
+    const wasSeen = object.origin !== undefined;
+    const existing = (wasSeen && object.content === 'base' ? this.seenAt(path) : undefined) ?? stored;
+    const isHidden = wasSeen && object.content !== 'base' && existing !== undefined && isShadowed(this.root, existing);
     if (existing?.kind === object.kind && !isHidden && !this.isNewlyLinked(object, path, existing)) {
       if (typeof object.content === 'number') this.written.add(existing.id);
       return existing.id;
     }
     return object.content === 'base' ? undefined : this.newOrphan(path, object.madeAs);
+  }
+
+  private seenAt(path: string): BaseObject | undefined {
+    const directory = resolveBasePath(this.base, parentPath(path));
+    return directory && baseEntry(this.root, directory.id, lastName(path));
   }
 
   /** The node's data must not replace that of another file, which the new base has made a hard link of this one. */
@@ -128,6 +143,7 @@ class Rebaser {
       if (object.content === 'base' && this.written.has(this.newId(object.id) ?? firstPrivateId)) return;
       const parent = this.newId(object.parent) ?? object.parent;
       this.applyRemapped(object.id, (id) => {
+        if (id !== object.id && Object.keys(object.overrides ?? {}).length > 0) this.wanted.add(id);
         if (id === object.id && parent === object.parent) return { put: object };
         return { put: { ...(id >= firstPrivateId && id !== object.id ? orphaned(object) : object), id, parent } };
       });
@@ -150,23 +166,26 @@ class Rebaser {
     const directory = this.newId(oldDirectory);
     const id = this.newId(old);
     if (directory === undefined) return;
-    if (id === undefined) {
-      // What the vanished file had replaced stays removed.
-      if (origin !== undefined) this.to.apply({ whiteout: [directory, name], origin });
-      return;
-    }
-    this.to.apply({ name: [directory, name, id, cookie], origin });
-    if (old < firstPrivateId) this.named.add(id);
+    const object = old < firstPrivateId ? this.from.objects.get(old) : undefined;
+    if (object !== undefined) this.named.set(old, (this.named.get(old) ?? 0) + 1);
+    const hasLostFiles = id === undefined || (id >= firstPrivateId && object?.kind === 'directory');
+    const recorded = object !== undefined && hasLostFiles && !isSillyName(name) ? lostOrigin(object, origin) : origin;
+    if (id !== undefined) this.to.apply({ name: [directory, name, id, cookie], origin: recorded });
+    else if (recorded !== undefined) this.to.apply({ whiteout: [directory, name], origin: recorded });
+    if (id !== undefined && object !== undefined) this.wanted.add(id);
   }
 
   /** Reparents objects that the node did not move, using the new base or their old path. */
   placeObjects(): Steps {
     return forEach(this.from.paths, ([old, path]) => {
-      const id = this.newId(old);
-      const object = id === undefined || this.named.has(id) ? undefined : this.to.objects.get(id);
-      if (object === undefined) return;
       const copy = this.from.objects.get(old);
-      const origin = copy?.origin === undefined ? undefined : originOf(copy.origin, copy, copy.overrides);
+      if (copy === undefined || !this.isAtPath(copy, path)) return;
+      const id = this.newId(old);
+      const object = id === undefined ? undefined : this.to.objects.get(id);
+      if (id === undefined && copy.overrides !== undefined)
+        this.to.apply({ whiteout: [this.directoryAt(parentPath(path)), lastName(path)], origin: lostOrigin(copy) });
+      if (object === undefined) return;
+      const origin = copy.origin === undefined ? undefined : originOf(copy.origin, copy, copy.overrides);
       this.to.set({
         ...object,
         parent: this.base.object(object.id)?.parent ?? this.linkAtPath(path, object.id, origin),
@@ -174,12 +193,22 @@ class Rebaser {
     });
   }
 
+  /** Returns true if the node sees an object under its name in the base, beside any names that it has given it. */
+  private isAtPath({ id, kind, links }: PrivateObject, path: string): boolean {
+    const named = this.named.get(id);
+    if (named === undefined || kind === 'directory' || links <= named) return named === undefined;
+    const directory = this.orphans.get(parentPath(path)) ?? resolveBasePath(this.base, parentPath(path))?.id;
+    return directory === undefined || !this.to.names.get(directory)?.has(lastName(path));
+  }
+
   /** Removes the orphans in which the node has nothing of its own, such as a directory that it has emptied again. */
   pruneOrphans(): Steps {
     const deepestFirst = [...this.orphans].sort(([one], [other]) => other.length - one.length);
     return forEach(deepestFirst, ([path, id]) => {
       const object = this.to.objects.others.get(id);
-      const isOwn = this.named.has(id) || this.from.merged.has(id) || (this.to.names.get(id)?.runs.length ?? 0) > 0;
+      // A whiteout counts too, since a rollback brings back the file that it hides.
+      const [anyName] = this.to.names.get(id) ?? [];
+      const isOwn = this.wanted.has(id) || this.from.merged.has(id) || anyName !== undefined;
       if (object === undefined || isOwn) return;
       const entry = this.to.names.get(object.parent)?.get(lastName(path));
       if (entry !== 'whiteout' && entry?.id === id) this.to.apply({ unname: [object.parent, lastName(path)] });
@@ -189,7 +218,7 @@ class Rebaser {
 
   /** Links an object at a stored path, under its untagged name. Returns the parent directory. */
   private linkAtPath(path: string, id: ObjectId, origin?: Origin): ObjectId {
-    const directory = this.directoryAt(path.slice(0, Math.max(0, path.lastIndexOf('/'))));
+    const directory = this.directoryAt(parentPath(path));
     this.to.apply({ name: [directory, lastName(path), id, this.to.nextCookie], origin });
     return directory;
   }

@@ -3,7 +3,7 @@ import { forEach, type Steps } from '../../base/steps.ts';
 import { type Base, type BaseObject, firstPrivateId } from '../base.ts';
 import { NumberMap } from '../large-maps.ts';
 import type { TagClient } from '../tags/tags.ts';
-import { isSameTime, nextTime } from '../timestamp.ts';
+import { isSameTime, nextSecond, nextTime } from '../timestamp.ts';
 import type { Name, ObjectId } from '../tree.ts';
 import type { Change } from './changes.ts';
 import { withBasePermissions } from './origins.ts';
@@ -134,7 +134,7 @@ function refreshed(object: PrivateObject, below: BaseObject | undefined): Privat
   const common = { ...object, below: below.ctime, ctime: nextTime(object.ctime) };
   switch (object.kind) {
     case 'directory':
-      return { ...common, size: below.size, mtime: nextTime(object.mtime) };
+      return { ...common, size: below.size, mtime: nextSecond(object.mtime) };
     case 'file':
       return object.content === 'base'
         ? { ...common, size: below.size, atime: below.atime, mtime: below.mtime }

@@ -25,7 +25,10 @@ export interface PrivateObject extends Attributes {
   readonly content: 'base' | number | undefined;
   /** The base object's ctime at the last comparison, to detect changes in the base. */
   readonly below?: Timestamp | undefined;
-  /** The digest of the base's file when its data was copied up. */
+  /**
+   * The digest of the base's file when its data was copied up; `unknown` if the node has set only owner or mode. A file
+   * that tags were hiding from the node at that time has none.
+   */
   readonly origin?: Digest | undefined;
   /** The other attributes follow the base. A private directory has this field only if it stems from the base. */
   readonly overrides?: Overrides | undefined;

@@ -9,34 +9,41 @@ import {
   type Digest,
   fitsSize,
   isSameDigest,
+  lostMark,
   specialDigest,
   unknown,
 } from '../digest.ts';
 import { type Edit, findEdits, isInPlace } from '../private/edits.ts';
 import { originOf } from '../private/origins.ts';
 import { contentOf, objectOf, type Root } from '../private/root.ts';
-import { type Origin, type PrivateObject, permissionKeys } from '../private/rows.ts';
+import { type Origin, type PrivateObject, permissionKeys, unknownValue } from '../private/rows.ts';
+import { isDiscardedPath } from './restore.ts';
 import { isVolatile } from './volatile.ts';
 
 /** A path that the base has changed after the node did. */
 export interface Divergence {
   readonly edit: Edit;
-  /** What the node did. A `copy` equals the base's earlier or present version, so the node loses nothing without it. */
-  readonly node: 'changed' | 'added' | 'removed' | 'owner' | 'mode' | 'copy';
+  /** What the node did. */
+  readonly node: 'changed' | 'added' | 'removed' | 'owner' | 'mode';
   readonly image: 'changed' | 'added' | 'removed';
   /** What the base has now. */
   readonly now: Origin;
 }
 
-/** Leaves out logs and caches. */
+/** Leaves out the contents of logs and caches, and paths at which the node has the same as the base. */
 export function* divergences(root: Root): Steps<readonly Divergence[]> {
   const found: Divergence[] = [];
-  for (const edit of yield* findEdits(root, (each) => mayDiverge(root, each) && !isVolatile(root, each))) {
+  for (const edit of yield* findEdits(root, (each) => mayDiverge(root, each) && isCompared(root, each))) {
     const divergence = yield* compare(root, edit);
     if (divergence !== undefined) found.push(divergence);
     yield;
   }
   return found;
+}
+
+/** A daemon may be unable to write its log with the node's owner and mode, so those count. */
+function isCompared(root: Root, edit: Edit): boolean {
+  return !isDiscardedPath(edit.path) && (isInPlace(edit) || !isVolatile(root, edit));
 }
 
 function mayDiverge({ state }: Root, edit: Edit): boolean {
@@ -46,10 +53,11 @@ function mayDiverge({ state }: Root, edit: Edit): boolean {
 }
 
 /** Without a digest, the node has left the content alone. */
-function originAt({ state }: Root, edit: Edit): Partial<Origin> {
+function originAt(root: Root, edit: Edit): Partial<Origin> {
+  const { state } = root;
   if (!isInPlace(edit)) return state.names.get(edit.directory)?.origins?.get(edit.name) ?? { digest: absent };
   const own = state.objects.get(edit.id);
-  const digest = typeof own?.content === 'number' ? own.origin : undefined;
+  const digest = typeof own?.content === 'number' && !isVolatile(root, edit) ? own.origin : undefined;
   const { mode, uid, gid } = edit.below;
   return { mode, uid, gid, ...own?.overrides, ...(digest === undefined ? {} : { digest }) };
 }
@@ -61,10 +69,20 @@ function* compare(root: Root, edit: Edit): Steps<Divergence | undefined> {
   const now = below === undefined ? { digest } : originOf(digest, below);
   const own = id === undefined ? undefined : objectOf(root, id);
   const isCurrent = origin.digest === undefined || isSameDigest(origin.digest, digest);
-  const ofWhiteout = isCurrent || below === undefined ? undefined : 'removed';
-  const node = own === undefined ? ofWhiteout : yield* judge(root, edit, { own, origin, now, isCurrent });
-  const image = origin.digest === absent ? 'added' : below === undefined ? 'removed' : 'changed';
-  return node && { edit, node, image, now };
+  const node =
+    own === undefined ? ofWhiteout(edit, origin, isCurrent) : yield* judge(root, { own, origin, now, isCurrent });
+  return node && { edit, node, image: changeOfBase(edit, origin), now };
+}
+
+function ofWhiteout({ below }: Edit, origin: Partial<Origin>, isCurrent: boolean): Divergence['node'] | undefined {
+  if (below === undefined) return origin.digest?.endsWith(lostMark) ? 'changed' : undefined;
+  return isCurrent ? undefined : 'removed';
+}
+
+/** Where the base never had the path, it has changed the account of the node's file. */
+function changeOfBase({ below }: Edit, { digest }: Partial<Origin>): Divergence['image'] {
+  if (digest === absent) return below === undefined ? 'changed' : 'added';
+  return below === undefined ? 'removed' : 'changed';
 }
 
 interface Versions {
@@ -75,30 +93,23 @@ interface Versions {
   readonly isCurrent: boolean;
 }
 
-function* judge(root: Root, edit: Edit, versions: Versions): Steps<Divergence['node'] | undefined> {
-  const { own, origin, now, isCurrent } = versions;
-  const differing = permissionKeys.filter((key) => own[key] !== now[key]);
-  const contested = differing.findLast((key) => now[key] !== undefined && origin[key] !== now[key]);
-  const ofPermissions = contested && (contested === 'mode' ? 'mode' : 'owner');
-  if (isCurrent && (contested === undefined || isInPlace(edit))) return ofPermissions;
-  const earlier = origin.digest ?? unknown;
-  const written = yield* ownDigest(root, own.id, [earlier, now.digest]);
-  const [isEarlier, isPresent] = [isSameDigest(written, earlier), isSameDigest(written, now.digest)];
-  // A file that was changed in place keeps the node's permissions when its content follows the base again.
-  if (isInPlace(edit) && (isEarlier || isPresent)) return ofPermissions ?? 'copy';
-  if (isEarlier && differing.every((key) => own[key] === origin[key])) return 'copy';
-  if (isPresent && differing.length === 0) return 'copy';
-  if (isPresent || isCurrent) return ofPermissions;
-  return earlier === absent ? 'added' : 'changed';
+function* judge(root: Root, { own, origin, now, isCurrent }: Versions): Steps<Divergence['node'] | undefined> {
+  if (!isCurrent && !isSameDigest(yield* ownDigest(root, own.id, now.digest), now.digest))
+    return origin.digest === absent ? 'added' : 'changed';
+  const contested = permissionKeys.findLast(
+    (key) =>
+      own[key] !== now[key] && (now[key] === undefined ? origin[key] === unknownValue : origin[key] !== now[key]),
+  );
+  return contested && (contested === 'mode' ? 'mode' : 'owner');
 }
 
-/** Reads a file only if it has the size of one of the `candidates`. */
-function* ownDigest(root: Root, id: number, candidates: readonly Digest[]): Steps<Digest> {
+/** Reads a file only if it has the size of the one that it is `compared` with. */
+function* ownDigest(root: Root, id: number, compared: Digest): Steps<Digest> {
   const own = objectOf(root, id);
   if (own === undefined || own.kind === 'directory') return unknown;
   if (own.kind !== 'file') return specialDigest(own);
   if (id < firstPrivateId && typeof own.content !== 'number')
     return yield* baseDigest(root.base, root.client, root.base.object(id));
-  const content = candidates.some((digest) => fitsSize(digest, own.size)) ? contentOf(root, id) : undefined;
+  const content = fitsSize(compared, own.size) ? contentOf(root, id) : undefined;
   return content === undefined ? unknown : yield* contentDigest(content);
 }

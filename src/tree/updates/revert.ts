@@ -198,5 +198,5 @@ function accept({ state }: Draft, edit: Edit, now: Origin): void {
   const overrides = Object.fromEntries(
     permissionKeys.flatMap((key) => (earlier?.[key] === undefined ? [] : [[key, now[key] ?? earlier[key]]])),
   );
-  state.set({ ...own, overrides, origin: typeof own.content === 'number' ? now.digest : undefined });
+  state.set({ ...own, overrides, origin: own.kind === 'file' ? now.digest : undefined });
 }

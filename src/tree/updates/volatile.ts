@@ -1,7 +1,6 @@
-// The paths that every system rewrites as it runs. A node keeps its versions of them, and they are never conflicts.
+// The paths that every system rewrites as it runs. A node keeps its versions of them, and their contents are never conflicts.
 import type { Edit } from '../private/edits.ts';
 import { isAtOrBelow, objectOf, type Root } from '../private/root.ts';
-import { isDiscardedPath } from './restore.ts';
 
 const volatilePaths = [
   '/run',
@@ -33,10 +32,5 @@ function isLocaleLink(root: Root, { path, id }: Edit): boolean {
 
 export function isVolatile(root: Root, edit: Edit): boolean {
   const { path } = edit;
-  return (
-    isLocaleLink(root, edit) ||
-    volatilePaths.some((top) => isAtOrBelow(path, top)) ||
-    volatilePattern.test(path) ||
-    isDiscardedPath(path)
-  );
+  return isLocaleLink(root, edit) || volatilePaths.some((top) => isAtOrBelow(path, top)) || volatilePattern.test(path);
 }

@@ -16,7 +16,7 @@ import {
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
 import { Journal } from '../../../src/base/journal/journal.ts';
-import { runToCompletion } from '../../../src/base/steps.ts';
+import { runCooperatively, runToCompletion } from '../../../src/base/steps.ts';
 import type { Base } from '../../../src/tree/base.ts';
 import { graft, type OverlayFile } from '../../../src/tree/graft.ts';
 import { type ImageEntry, imageBase } from '../../../src/tree/image-base.ts';
@@ -342,8 +342,12 @@ describe('rebasing', () => {
     expect(after.ctime).not.toEqual(before.ctime);
     expect(after.mtime).not.toEqual(before.mtime);
     expect(after.links).toBe(before.links + 1);
-    runToCompletion(store.replacingBase(image));
-    expect(await refusal(() => at(tree, 'etc/motd'))).toBe('NOENT');
+    await runCooperatively(store.replacingBase(image));
+    expect(await refusal(() => at(tree, 'etc/more'))).toBe('NOENT');
+    expect([await text(tree, at(tree, 'etc/motd')), tree.attributes(at(tree, 'etc/motd')).mode]).toEqual([
+      'a longer text',
+      0o600,
+    ]);
     expect(tree.attributes(at(tree, 'etc/own')).kind).toBe('file');
   });
 

@@ -163,12 +163,15 @@ describe("what the node wrote through one of the image's hard links stays when t
     expect(node.conflicts(imageOf(image('two')))).toEqual(['/etc/b changed changed']);
   });
 
-  it('is dropped as a copy', async () => {
+  it('is replaced by an equal file', async () => {
     node = await TestNode.booted(image('one'));
     await node.replace('/bin/a', 'one');
     await node.write('/etc/b', 'mine');
     await node.boot(imageOf(image('two')));
-    expect([await texts(), node.conflicts()]).toEqual([['two', 'mine'], ['/etc/b changed changed']]);
+    expect([await texts(), node.conflicts()]).toEqual([
+      ['one', 'mine'],
+      ['/bin/a changed changed', '/etc/b changed changed'],
+    ]);
   });
 
   it('is forgotten', async () => {

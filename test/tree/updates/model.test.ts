@@ -1,4 +1,4 @@
-// Random changes of a node, image updates, rollbacks and reverts, against a plain model and against invariants.
+// Random changes of a node, image updates, rollbacks and reverts, against a plain model, invariants and a witness.
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
@@ -7,6 +7,7 @@ import { FarmError } from '../../../src/base/errors.ts';
 import { TreeError } from '../../../src/tree/tree.ts';
 import { type Item, imageOf, isBelow, itemsOf, type Layout, parentOf, TestNode } from './node.ts';
 import { PlainModel } from './plain-model.ts';
+import { type View, Witness } from './witness.ts';
 
 /** Each run writes real trees, which takes a fifth of a second. */
 const numRuns = Number(process.env['FARM_RUNS'] ?? 30);
@@ -103,7 +104,6 @@ async function serveBoth(node: TestNode, model: PlainModel, layouts: Layout[], e
     model.update(itemsOf(next));
     // The conflicts are known before the node boots.
     expect(node.conflicts(base).map((line) => line.split(' ')[0])).toEqual(model.conflicts());
-    model.boot();
     await node.boot(base);
   } else if (each.do === 'overlay') {
     model.update(itemsOf(each.layout));
@@ -244,6 +244,134 @@ it("reverting and forgetting give the image's files, change no others, and lose 
         const ids = new Set(node.paths().map((each) => node.id(each)));
         const written = [...ids].filter((id) => typeof node.store.object(id)?.content === 'number');
         expect(readdirSync(join(node.directory, 'content')).length).toBeLessThanOrEqual(written.length);
+      } finally {
+        await node.close();
+      }
+    }),
+    { numRuns },
+  );
+});
+
+/** Makes the next image from the last, so that most of it stays, as in a real update. */
+const alteration = fc.array(
+  fc.oneof(
+    { weight: 3, arbitrary: step('drop', { at: path }) },
+    { weight: 2, arbitrary: step('file', { at: file, text, mode: fileMode, uid }) },
+    { weight: 2, arbitrary: step('directory', { at: directory, mode: directoryMode, uid }) },
+    { weight: 3, arbitrary: step('take from the node', { at: fc.nat() }) },
+    step('file', { at: directory, text: fc.constantFrom('one', '-> one', '-> two'), mode: fileMode, uid }),
+    step('directory', { at: file, mode: directoryMode, uid }),
+    step('hard link', { at: file, to: file }),
+  ),
+  { minLength: 1, maxLength: 3 },
+);
+
+function altered(image: Layout, changes: Value<typeof alteration>, view: View): Layout {
+  const items = itemsOf(image);
+  const put = (at: string, item: Item | undefined): void => {
+    const staysDirectory = item !== undefined && item.text === undefined && items.get(at)?.text === undefined;
+    if (!staysDirectory) for (const each of [...items.keys()]) if (isBelow(each, at)) items.delete(each);
+    if (item === undefined) return;
+    for (const [each, { text }] of [...items]) if (text !== undefined && isBelow(at, each)) items.delete(each);
+    items.set(at, { text: item.text, mode: item.mode, uid: item.uid });
+  };
+  const seen = [...view].filter(([each]) => !isDiscarded(each));
+  for (const each of changes) {
+    if (each.do === 'take from the node') {
+      const [at, item] = seen[each.at % seen.length] ?? ['/x'];
+      put(at, item);
+    } else if (each.do === 'hard link') put(each.at, { text: `= ${each.to}`, mode: 0o644, uid: 0 });
+    else put(each.at, each.do === 'drop' ? undefined : each);
+  }
+  const isFile = (at: string) => /^[a-z]/.test(items.get(at)?.text ?? '');
+  const valid = [...items].filter(([, { text }]) => !text?.startsWith('= ') || isFile(text.slice(2)));
+  return Object.fromEntries(valid.sort(([one], [other]) => (one < other ? -1 : 1)));
+}
+
+const witnessedStep = fc.oneof(
+  { weight: 8, arbitrary: nodeStep },
+  { weight: 3, arbitrary: step('rename', { at: path, to: fc.oneof(path, fc.constantFrom('/b/d', '/c', '/a/d/d')) }) },
+  step('link', { at: file, to: fc.oneof(file, fc.constant('/z')) }),
+  {
+    weight: 5,
+    arbitrary: step('update', { alteration, isLastGone: fc.constantFrom(false, false, false, false, true) }),
+  },
+  { weight: 3, arbitrary: step('rollback', {}) },
+  step('overlay', { alteration }),
+  step('restart', {}),
+  step('boot', {}),
+  step('revert', { at: path }),
+  step('revert conflicts', {}),
+  step('keep', {}),
+);
+type WitnessedStep = Value<typeof witnessedStep>;
+type Deed = NodeStep | Extract<WitnessedStep, { to: string }>;
+
+async function viewOf(node: TestNode): Promise<View> {
+  return new Map([...(await node.items())].map(([each, item]) => [each, { ...item, id: node.id(each) }]));
+}
+
+async function doWitnessed(node: TestNode, witness: Witness, image: Layout, deed: Deed): Promise<void> {
+  const { at } = deed;
+  const before = await viewOf(node);
+  try {
+    await ('to' in deed ? node[deed.do](at, deed.to) : changeNode(node, deed));
+  } catch (error) {
+    if (!(error instanceof TreeError) || error.code === 'STALE' || error.code === 'IO') throw error;
+    return;
+  }
+  const view = await viewOf(node);
+  const isInImage = itemsOf(image).has(at);
+  if (deed.do === 'remove') witness.removed(at, isInImage);
+  else if (deed.do === 'link') witness.made(deed.to, view);
+  else if (deed.do === 'rename') {
+    if (!view.has(at)) witness.renamed(at, deed.to, isInImage, view);
+  } else if (deed.do === 'chmod' || deed.do === 'chown') {
+    const key = deed.do === 'chmod' ? 'mode' : 'uid';
+    if (before.get(at)?.[key] !== view.get(at)?.[key]) witness.set(at, key, view);
+  } else witness.made(at, view, deed.do !== 'mkdir');
+}
+
+const conflictPaths = (node: TestNode) => node.conflicts().map((line) => line.split(' ')[0] ?? '');
+
+/** Returns the paths that farm names, where it may take something from the node. `images` are those so far. */
+async function serveWitnessed(node: TestNode, images: Layout[], each: Exclude<WitnessedStep, Deed>) {
+  if (each.do === 'revert') return (await tryRevert(node, each.at)) ? [each.at] : [];
+  if (each.do === 'revert conflicts') return (await node.revertConflicts()).paths;
+  if (each.do === 'keep') await node.keep();
+  else if (each.do === 'restart') await node.open();
+  else if (each.do === 'boot') await node.boot();
+  else {
+    const last = images.at(-1) ?? {};
+    const next = each.do === 'rollback' ? (images.at(-2) ?? last) : altered(last, each.alteration, await viewOf(node));
+    images.push(next);
+    const isLastGone = each.do === 'update' && each.isLastGone;
+    if (isLastGone) node.stored = [];
+    if (each.do === 'overlay') await node.replaceBase(imageOf(next, node.store.base.version));
+    else await node.boot(imageOf(next));
+    // Nobody has the data of a version that is gone, so naming is all that farm can do.
+    if (isLastGone) return conflictPaths(node);
+  }
+  return [];
+}
+
+it('whatever a node has changed stays, or is kept and named', { timeout: 3_000_000 }, async () => {
+  const steps = fc.array(witnessedStep, { minLength: 10, maxLength: 40, size: 'max' });
+  await fc.assert(
+    fc.asyncProperty(layout, steps, async (first, all) => {
+      const [node, witness, images] = [await TestNode.booted(first), new Witness(), [first]];
+      try {
+        for (const each of all) {
+          if ('at' in each && each.do !== 'revert') {
+            await doWitnessed(node, witness, images.at(-1) ?? {}, each);
+            continue;
+          }
+          const named = await serveWitnessed(node, images, each);
+          witness.given(itemsOf(images.at(-1) ?? {}));
+          expect(witness.losses(await viewOf(node), named)).toEqual([]);
+          if (each.do.startsWith('revert')) witness.givenBack((at) => named.some((top) => isBelow(at, top)));
+          expectRightLinks(node);
+        }
       } finally {
         await node.close();
       }

@@ -11,7 +11,6 @@ import { LayeredTree } from '../../../src/tree/private/layered-tree.ts';
 import { PrivateStore } from '../../../src/tree/private/private-store.ts';
 import { readPrivateOver } from '../../../src/tree/private/read-private.ts';
 import { type AttributeChange, type ObjectId, TreeError } from '../../../src/tree/tree.ts';
-import { dropCopies } from '../../../src/tree/updates/boot.ts';
 import { compareWithBase } from '../../../src/tree/updates/conflicts.ts';
 import { forgetChanges } from '../../../src/tree/updates/forget.ts';
 import { type ConflictChoice, keepConflicts, revertConflicts, revertPaths } from '../../../src/tree/updates/revert.ts';
@@ -94,7 +93,7 @@ export class TestNode {
     await this.close();
     if (!this.stored.some((each) => each.base.version === base.version))
       this.stored.unshift({ base, builtMs: this.tick() });
-    this.store = runToCompletion(PrivateStore.opening(this.directory, base, client, undefined, this.history));
+    this.store = await runCooperatively(PrivateStore.opening(this.directory, base, client, undefined, this.history));
     await this.store.catchUp();
     const clock = { now: () => this.tick() };
     this.tree = new LayeredTree({ store: this.store, client, imageFiles: this.imageFiles, clock, disk: testDisk() });
@@ -114,9 +113,7 @@ export class TestNode {
 
   async boot(base = this.store.base, except?: readonly string[]): Promise<string | undefined> {
     await this.open(base);
-    const keptIn = await forgetChanges(this.store, except, this.tick());
-    await dropCopies(this.store, this.tick());
-    return keptIn;
+    return forgetChanges(this.store, except, this.tick());
   }
 
   /** Changes the base under the running node, as new overlays do. */

@@ -4,7 +4,7 @@ import { type Item, isBelow, parentOf } from './node.ts';
 const keys = ['mode', 'uid'] as const;
 type Permissions = Partial<Record<(typeof keys)[number], number | undefined>>;
 
-type Verdict = 'content' | 'permissions' | 'copy' | undefined;
+type Verdict = 'content' | 'permissions' | undefined;
 
 interface Change {
   /** An `edited` path is still the image's; an `own` one is not. */
@@ -104,8 +104,7 @@ export class PlainModel {
     const change = this.edited(path, item);
     const below = this.below(path);
     change.item = { ...item, [key]: value };
-    if (change.how === 'edited')
-      change.set = { ...change.set, [key]: value === below?.[key] ? undefined : below?.[key] };
+    if (change.how === 'edited') change.set = { ...change.set, [key]: below?.[key] };
     else if (change.seen === undefined && change.set !== undefined)
       change.set = { ...change.set, [key]: change.set[key] ?? item[key] };
   }
@@ -119,16 +118,17 @@ export class PlainModel {
     for (const path of [...this.changes.keys()].sort()) this.follow(path);
   }
 
-  /** What the image no longer has stays only if the node has written it, or in it. */
+  /** What the image no longer has stays if the node has changed it, or something in it. */
   private lose(path: string, item: Item | undefined): void {
     const change = this.changes.get(path);
-    const isUsed = [...this.changes].some(([each, { how }]) => parentOf(each) === path && how !== 'removed');
-    if (item === undefined || !(isUsed || change?.isMade || change?.seen !== undefined))
-      this.drop((each) => isBelow(each, path));
+    const isUsed = [...this.changes.keys()].some((each) => parentOf(each) === path);
+    const isSet = keys.some((key) => change?.set?.[key] !== undefined);
+    if (item === undefined || !(isUsed || isSet || change?.isMade || change?.seen !== undefined))
+      this.changes.delete(path);
     else if (item.text === undefined) this.changes.set(path, { how: 'own', item, set: { ...change?.set } });
     else {
       const set = { mode: change?.set?.mode ?? item.mode, uid: change?.set?.uid ?? item.uid };
-      this.changes.set(path, { how: 'own', item, seen: change?.seen, set });
+      this.changes.set(path, { how: 'own', item, seen: change?.seen ?? item.text, set });
     }
   }
 
@@ -138,11 +138,14 @@ export class PlainModel {
     if (below === undefined || change === undefined) return;
     const { how, item, seen } = change;
     if (how === 'own' && item.text === undefined && seen === undefined) {
-      const set = change.set ?? { mode: item.mode === 0o755 ? undefined : 0o755, uid: item.uid === 0 ? undefined : 0 };
+      const set = change.set ?? { mode: 0o755, uid: 0 };
       change = { how: 'edited', item, set, isMade: true };
       this.changes.set(path, change);
     }
     if (change.how !== 'edited') return;
+    // A written file keeps the permissions that it has.
+    for (const key of seen === undefined ? [] : keys)
+      if (item[key] !== below[key]) change.set = { ...change.set, [key]: change.set?.[key] ?? item[key] };
     const { set } = change;
     const [mode = 0, uid = 0] = keys.map((key) => (set?.[key] === undefined ? below[key] : item[key]));
     change.item = { text: seen === undefined ? below.text : item.text, mode, uid };
@@ -156,17 +159,13 @@ export class PlainModel {
     return this.verdictOfItem(path, change, isStale);
   }
 
-  private verdictOfItem(path: string, { how, item, seen, set }: Change, isStale: boolean): Verdict {
+  private verdictOfItem(path: string, { how, item, set }: Change, isStale: boolean): Verdict {
     const [below, now] = [this.below(path), this.content(path)];
     const was = (key: (typeof keys)[number]) => set?.[key] ?? (how === 'edited' ? below?.[key] : undefined);
     const differing = keys.filter((key) => item[key] !== below?.[key]);
     const isContested = below !== undefined && differing.some((key) => was(key) !== below[key]);
-    const ofPermissions = isContested ? 'permissions' : undefined;
-    if (!isStale && (!isContested || how === 'edited')) return ofPermissions;
-    const [isOld, isNew] = [seen, now].map((text) => item.text !== undefined && item.text === text);
-    if (how === 'edited' && (isOld || isNew)) return ofPermissions ?? 'copy';
-    if ((isOld && differing.every((key) => item[key] === was(key))) || (isNew && differing.length === 0)) return 'copy';
-    return isNew || !isStale ? ofPermissions : 'content';
+    if (isStale && (item.text === undefined || item.text !== now)) return 'content';
+    return isContested ? 'permissions' : undefined;
   }
 
   private judged(...verdicts: readonly string[]): readonly string[] {
@@ -176,15 +175,6 @@ export class PlainModel {
 
   conflicts(): readonly string[] {
     return this.judged('content', 'permissions');
-  }
-
-  boot(): void {
-    for (const path of this.judged('copy')) {
-      const change = this.changes.get(path);
-      if (change?.how === 'edited') change.seen = undefined;
-      else this.changes.delete(path);
-      this.follow(path);
-    }
   }
 
   /** Returns false if a directory above the path hides the image's version. */

@@ -415,7 +415,7 @@ describe('a journal of format 1', () => {
     ]);
   });
 
-  it('gives up an owner that it has from an earlier version, and reports it if that version is gone', async () => {
+  it('keeps and reports an owner that it may have from an earlier version, whether or not that is gone', async () => {
     await changeAll();
     await node.boot(imageOf({ ...first, '/srv': { uid: 102 } }));
     await node.change('/srv', { uid: 100 });
@@ -424,7 +424,18 @@ describe('a journal of format 1', () => {
     expect(node.conflicts()).toContain('/srv owner changed');
     node.stored.push(...stored);
     await node.open();
-    expect([owners('/srv'), node.conflicts()]).toEqual([[102], []]);
+    expect([owners('/srv'), node.conflicts()]).toEqual([[100], ['/srv owner changed']]);
+  });
+
+  it('opens nothing that the node may have closed, though a stored version has that mode', async () => {
+    const withMode = (mode: number) => imageOf({ '/app.conf': { text: 'image', mode } });
+    node = new TestNode();
+    await node.boot(withMode(0o600));
+    await node.boot(withMode(0o644));
+    await node.change('/app.conf', { mode: 0o600 });
+    await downgrade();
+    await node.open();
+    expect([(await node.item('/app.conf')).mode, node.conflicts()]).toEqual([0o600, ['/app.conf mode changed']]);
   });
 
   it.each([
@@ -445,7 +456,7 @@ describe('a journal of format 1', () => {
     expect(node.conflicts()).toEqual(expected);
   });
 
-  it('shows a removal that hides an update, and renumbers the files of an earlier version', async () => {
+  it('shows a removal that hides an update, and an owner whose id an earlier version has changed', async () => {
     const withId = (id: number) => ({ '/etc/passwd': `munge:x:${id}:1::/:\n`, '/etc/c': `for ${id}` });
     node = new TestNode();
     node.nowMs = 1_000_000;
@@ -460,7 +471,7 @@ describe('a journal of format 1', () => {
     await downgrade();
     await node.open();
     await node.open();
-    expect([owners('/seed'), node.conflicts()]).toEqual([[102], ['/etc/c removed changed']]);
+    expect([owners('/seed'), node.conflicts()]).toEqual([[100], ['/etc/c removed changed', '/seed owner changed']]);
   });
 
   it('shows an update that it hides already, and without the old version every changed file', async () => {

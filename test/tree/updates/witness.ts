@@ -1,0 +1,97 @@
+// An oracle for the rule that nothing a node has changed vanishes unnamed. It knows nothing of how trees are merged: it
+// records what the node did and saw, and later looks at what the node sees and at what farm names.
+import { type Item, isBelow, parentOf } from './node.ts';
+
+/** The node's view: each path's item, and the inode number by which the node can tell hard links. */
+export type View = ReadonlyMap<string, Item & { readonly id: number }>;
+
+/** What the node has made of a path. */
+interface Claim {
+  /** The parts of the item that must stay. A `text` of undefined demands a directory. */
+  readonly item?: Partial<Item>;
+  /** The node has removed the path. If the image did not have it then, a later image may add it. */
+  readonly removed?: 'given' | 'own';
+  /** The node has written this text itself. */
+  readonly isWritten?: boolean;
+}
+
+const discarded = '/.farm-discarded';
+
+export class Witness {
+  private readonly claims = new Map<string, Claim>();
+
+  /** Records that the node has written, made or linked the item that it sees at `path`. */
+  made(path: string, view: View, isWritten = false): void {
+    for (const each of isWritten ? namesOf(path, view) : [path]) {
+      const { id: _, ...item } = view.get(each) ?? {};
+      this.claims.set(each, { item, isWritten });
+    }
+  }
+
+  /** Records a chmod or chown that has changed something. */
+  set(path: string, key: 'mode' | 'uid', view: View): void {
+    for (const each of namesOf(path, view)) {
+      const claim = this.claims.get(each);
+      this.claims.set(each, { ...claim, item: { ...claim?.item, [key]: view.get(each)?.[key] } });
+    }
+  }
+
+  /** Records that the node has removed a path, which it had from the image if `isInImage`. */
+  removed(path: string, isInImage: boolean): void {
+    const isInOwn = [...this.claims].some(
+      ([each, { item }]) => isBelow(parentOf(path), each) && item && 'text' in item,
+    );
+    this.release((each) => isBelow(each, path));
+    this.claims.set(path, { removed: isInImage && !isInOwn ? 'given' : 'own' });
+  }
+
+  renamed(from: string, to: string, isInImage: boolean, view: View): void {
+    const moved = [...this.claims].filter(([each]) => isBelow(each, from));
+    this.removed(from, isInImage);
+    this.release((each) => isBelow(each, to));
+    for (const each of view.keys()) if (isBelow(each, to)) this.made(each, view);
+    for (const [each, { removed, isWritten }] of moved) {
+      const path = to + each.slice(from.length);
+      this.claims.set(path, removed ? { removed: 'own' } : { ...this.claims.get(path), isWritten: isWritten === true });
+    }
+  }
+
+  /** Call with each new image. */
+  given(image: ReadonlyMap<string, Item>): void {
+    this.release((path) => this.claims.get(path)?.removed === 'own' && image.has(path));
+  }
+
+  private release(isReleased: (path: string) => boolean): void {
+    for (const path of [...this.claims.keys()].filter(isReleased)) this.claims.delete(path);
+  }
+
+  /**
+   * Returns what has vanished. A change that the node no longer sees must be at or below one of the `named` paths, and
+   * if the node wrote it, its text must be kept in /.farm-discarded. Such a change is then no longer watched.
+   */
+  losses(view: View, named: readonly string[]): readonly string[] {
+    const kept = new Set([...view].filter(([path]) => isBelow(path, discarded)).map(([, { text }]) => text));
+    const losses: string[] = [];
+    for (const [path, claim] of [...this.claims]) {
+      if (holds(claim, view.get(path))) continue;
+      const isKept = !claim.isWritten || kept.has(claim.item?.text);
+      if (isKept && named.some((top) => isBelow(path, top))) this.claims.delete(path);
+      else losses.push(`${path} was ${JSON.stringify(claim)}, and is ${JSON.stringify(view.get(path)) ?? 'gone'}`);
+    }
+    return losses;
+  }
+
+  /** Stops watching paths that the administrator has given back to the image, though they may look the same. */
+  givenBack(isGivenBack: (path: string) => boolean): void {
+    this.release(isGivenBack);
+  }
+}
+
+function namesOf(path: string, view: View): readonly string[] {
+  return [...view].filter(([, { id }]) => id === view.get(path)?.id).map(([each]) => each);
+}
+
+function holds({ item }: Claim, seen: Item | undefined): boolean {
+  if (item === undefined || seen === undefined) return item === seen;
+  return (['text', 'mode', 'uid'] as const).every((key) => !(key in item) || item[key] === seen[key]);
+}
