@@ -4,6 +4,7 @@ import { runtimePrograms } from '../../base/installed/runtime.ts';
 import type { RootView } from '../../image/fitting/root-view.ts';
 import * as traits from '../../image/fitting/traits.ts';
 import type { OverlayFile } from '../../tree/graft.ts';
+import { adaptRootKeys } from './adapt-root-keys.ts';
 
 type Files = readonly OverlayFile[];
 
@@ -35,10 +36,8 @@ export function adaptOverlay(files: Files, root: RootView, isOwn: (file: Overlay
   const taken = new Set(files.filter((file) => isOwn(file) || file.isPrepended !== true).map(({ path }) => path));
   const added = additions.flatMap((add) => add({ root, builtin, paths })).filter(({ path }) => !taken.has(path));
   const changes = [runtimePerl(root), readableHostKey(root, paths)].filter((change) => change !== undefined);
-  return [
-    ...files.map((file) => (isOwn(file) ? file : changes.reduce((done, change) => change(done), file))),
-    ...added,
-  ];
+  const changed = files.map((file) => (isOwn(file) ? file : changes.reduce((done, change) => change(done), file)));
+  return adaptRootKeys([...changed, ...added], root, isOwn);
 }
 
 function textOf(file: OverlayFile | undefined): string {

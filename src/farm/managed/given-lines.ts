@@ -14,6 +14,7 @@ import { parseTaggedName, rankTag, type TagClient } from '../../tree/tags/tags.t
 import { stateDirectory } from '../config/directory.ts';
 import { lineRules } from './line-rules.ts';
 import { trimmedLines } from './merge-lines.ts';
+import { farmKeysPath, homeKeysPath } from './root-keys.ts';
 
 /** `files` has the lines by the overlay's path, tag included. */
 function readRecord(value: unknown): Map<string, readonly string[]> {
@@ -71,7 +72,9 @@ export function rememberGivenLines(directory: string, overlay: readonly OverlayF
 /** Returns true if any line was new. */
 function addLines(files: Map<string, readonly string[]>, overlay: readonly OverlayFile[]): boolean {
   let hasGrown = false;
-  for (const { path, body } of overlay) {
+  for (const { path: served, body } of overlay) {
+    // Both files have the same keys, so one list serves for them.
+    const path = served.replace(farmKeysPath, homeKeysPath);
     if (body.kind !== 'bytes' || !lineRules.has(path.split('$$')[0] ?? '')) continue;
     const known = files.get(path) ?? [];
     const lines = new Set([...known, ...trimmedLines(body.bytes.toString('latin1'))]);
@@ -81,11 +84,15 @@ function addLines(files: Map<string, readonly string[]>, overlay: readonly Overl
   return hasGrown;
 }
 
-/** Returns the lines of all versions of the file at `path` whose tags fit the client. */
-export function linesGivenTo(given: GivenLines, path: string, client: TagClient): ReadonlySet<string> {
-  const fits = (stored: string): boolean => {
+/** Returns the overlay's names for the file at `path`, tags included. With a client, their tags fit that. */
+export function givenNames(given: GivenLines, path: string, client?: TagClient): readonly string[] {
+  return [...given.keys()].filter((stored) => {
     const tagged = stored.startsWith(`${path}$$`) ? parseTaggedName(basename(stored)) : undefined;
-    return stored === path || (tagged !== undefined && rankTag(tagged.tag, client) !== undefined);
-  };
-  return new Set([...given].flatMap(([stored, lines]) => (fits(stored) ? lines : [])));
+    return stored === path || (tagged && (client === undefined || rankTag(tagged.tag, client) !== undefined));
+  });
+}
+
+/** Returns the lines of all versions that the overlays have had under these names. */
+export function linesGivenAs(given: GivenLines, names: readonly string[]): ReadonlySet<string> {
+  return new Set(names.flatMap((name) => given.get(name) ?? []));
 }

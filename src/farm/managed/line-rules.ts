@@ -1,4 +1,5 @@
 // Lists the files in which both the farm and a node write lines, and judges a node's line against the farm's. Pure.
+import { homeKeysPath, keysIn } from './root-keys.ts';
 
 /** The farm's side of a file. All lines are trimmed. */
 export interface FarmLines {
@@ -11,8 +12,6 @@ export interface FarmLines {
 
 export type Verdict =
   | { readonly kind: 'own' | 'revoked' }
-  /** A key that may be the node's own, or one that was revoked. */
-  | { readonly kind: 'unconfirmed' }
   /** `rest` is the part of the line that still holds. */
   | { readonly kind: 'overridden'; readonly rest?: string };
 
@@ -35,21 +34,24 @@ function fields(line: string): readonly string[] {
   return isComment(line) ? [] : line.trim().split(/\s+/);
 }
 
-/** A key is known by its base64 text, whatever options and comment it has (sshd(8), AUTHORIZED_KEYS FILE FORMAT). */
-function keysIn(line: string): readonly string[] {
-  return isComment(line) ? [] : (line.match(/AAAA[A-Za-z0-9+/]{20,}/g) ?? []);
-}
+const revoked: Verdict = { kind: 'revoked' };
 
+/** This applies only while an overlay has keys in the file, and until the node's first boot without them. */
 const authorizedKeys: LineRule = {
   header: /^# `ssh_keys` of farm\.yaml\./,
   grantsAccess: true,
   judge: ({ ever, isUnrecorded }) => {
     const given = new Set([...ever].flatMap(keysIn));
-    return (line) => {
-      if (keysIn(line).some((key) => given.has(key))) return { kind: 'revoked' };
-      return isUnrecorded ? { kind: 'unconfirmed' } : own;
-    };
+    return (line) => (isUnrecorded || keysIn(line).some((key) => given.has(key)) ? revoked : own);
   },
+};
+
+const trustedHosts: LineRule = {
+  grantsAccess: true,
+  judge:
+    ({ ever }) =>
+    (line) =>
+      ever.has(line.trim()) ? revoked : own,
 };
 
 /** Overrides the node's lines that have the subject of one of the farm's. */
@@ -65,17 +67,6 @@ function mountPoint(line: string): string | undefined {
   const [, point] = fields(line);
   return point?.startsWith('/') ? `/${point.split('/').filter(Boolean).join('/')}` : undefined;
 }
-
-/** The options by which the lines for `shared` and `mounts` are known in a copy without a record. */
-const generatedMount = /(mountport=2049,hard|\s_netdev),x-systemd\.mount-timeout=2min/;
-
-const fstab: LineRule = {
-  header: /^# (`shared` and `mounts` of farm\.yaml\.|The root is mounted by the initramfs; this is what)/,
-  judge: (farm) => {
-    const judge = bySubject(mountPoint)(farm);
-    return (line) => (farm.isUnrecorded && generatedMount.test(line) ? { kind: 'overridden' } : judge(line));
-  },
-};
 
 function hostEntry(line: string): { readonly address: string; readonly names: readonly string[] } {
   const [address = '', ...names] = fields(line.replace(/#.*/, ''));
@@ -106,16 +97,14 @@ function knownHost(line: string): string | undefined {
   return names === undefined || names.startsWith('@') ? undefined : `${names.split(',')[0]} ${type}`;
 }
 
-export const rootKeysPath = 'root/.ssh/authorized_keys';
-
 /** The rules by the path that nodes see. */
 export const lineRules: ReadonlyMap<string, LineRule> = new Map([
-  [rootKeysPath, authorizedKeys],
-  ['etc/fstab', fstab],
+  [homeKeysPath, authorizedKeys],
+  ['etc/fstab', { judge: bySubject(mountPoint) }],
   ['etc/hosts', hosts],
   // useradd(8) writes these for every local account.
   ['etc/subuid', { judge: () => () => own }],
   ['etc/subgid', { judge: () => () => own }],
   ['etc/ssh/ssh_known_hosts', { judge: bySubject(knownHost) }],
-  ['etc/ssh/shosts.equiv', { grantsAccess: true, judge: () => () => own }],
+  ['etc/ssh/shosts.equiv', trustedHosts],
 ]);

@@ -4,24 +4,24 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../base/clock.ts';
 import { errorMessage, FarmError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
-import { runCooperatively } from '../../base/steps.ts';
 import { type BaseObject, firstOverlayId } from '../../tree/base.ts';
 import type { PrivateStore } from '../../tree/private/private-store.ts';
-import { readingText } from '../../tree/text-content.ts';
 import { TreeError } from '../../tree/tree.ts';
 import type { Farm } from '../config/farm.ts';
-import { type GivenLines, linesGivenTo, readGivenLines } from './given-lines.ts';
-import { type LineRule, lineRules, rootKeysPath } from './line-rules.ts';
+import { correctionNotices } from './correction-notices.ts';
+import { type GivenLines, givenNames, linesGivenAs, readGivenLines } from './given-lines.ts';
+import { markKeyReader } from './key-readers.ts';
+import { type GivenEntry, type LastGiven, readLastGiven, storeLastGiven } from './last-given.ts';
+import { correctLineFile } from './line-files.ts';
+import { type LineRule, lineRules } from './line-rules.ts';
 import { accountChecks } from './local-accounts.ts';
-import { linesOf, mergeLines, textOf, trimmedLines, withLinesDisabled } from './merge-lines.ts';
-import { isUntouched, NodeFiles, type OwnText, type Place } from './node-files.ts';
+import { linesOf, textOf, trimmedLines } from './merge-lines.ts';
+import { isUntouched, NodeFiles, overlayText } from './node-files.ts';
 import { type Notice, storeNotices } from './notices.ts';
 import { changedOwnedFiles, isOwned } from './owned-files.ts';
-import { type AccountFile, missingAccounts, systemAccountFiles } from './system-accounts.ts';
-
-/** sshd reads these too, so a revoked key must leave them. */
-const otherRootKeys = ['root/.ssh/authorized_keys2', 'etc/ssh/authorized_keys.d/root'];
-const unconfirmedPath = `${rootKeysPath}.unconfirmed`;
+import { checkRootAccess } from './root-access.ts';
+import { homeKeysPath } from './root-keys.ts';
+import { type AccountFile, missingAccounts, systemAccountFiles, systemNames } from './system-accounts.ts';
 
 /** Nothing else in these is moved or removed, since PAM's jumps count lines. */
 const pamLines = ['auth', 'password'].flatMap((type) =>
@@ -45,23 +45,25 @@ export function isManaged(path: string, below: BaseObject | undefined): boolean 
   return (lineRules.has(path) && overlayText(below) !== undefined) || isOwned(path, below.origin !== undefined);
 }
 
-/** Returns undefined for a file of the image, and for one that is too large to be held in memory. */
-function overlayText(below: BaseObject | undefined): string | undefined {
-  return below?.origin !== undefined && below.content?.kind === 'bytes'
-    ? below.content.bytes.toString('latin1')
-    : undefined;
-}
-
 /** One reading of the record serves all nodes, until the farm is published again. */
-const records = new WeakMap<Farm, Promise<GivenLines>>();
+const records = new WeakMap<Farm, Promise<GivenLines | undefined>>();
 
 /** What was last stored for each open tree, so that one without notices needs no disk. */
 const storedNotices = new WeakMap<PrivateStore, readonly Notice[]>();
 
-/** Writes nothing to a tree that has not touched these files. Never rejects: a file that fails is logged. */
-export async function enforceManagedFiles(farm: Farm, store: PrivateStore, clock: Clock, log: Log): Promise<void> {
+/**
+ * Changes nothing in a root that has not touched these files. With `isBoot`, the node has nothing in its cache, and its
+ * sshd has yet to start. Never rejects: a file that fails is logged.
+ */
+export async function enforceManagedFiles(
+  farm: Farm,
+  store: PrivateStore,
+  clock: Clock,
+  log: Log,
+  isBoot = false,
+): Promise<void> {
   const node = store.root.client.host;
-  const notices = await new Enforcement(farm, new NodeFiles(store, clock), log).run();
+  const notices = await new Enforcement(farm, new NodeFiles(store, clock), log, isBoot).run();
   if (isDeepStrictEqual(notices, storedNotices.get(store))) return;
   for (const { message, hint } of notices) log('warn', 'private.notice', { node, notice: message, hint });
   try {
@@ -77,26 +79,37 @@ class Enforcement {
   private readonly files: NodeFiles;
   private readonly log: Log;
   private readonly node: string;
+  private readonly isBoot: boolean;
   private readonly notices: Notice[] = [];
+  private last: LastGiven = new Map();
+  /** A file that could not be corrected keeps its entry of `last`. */
+  private next = new Map<string, GivenEntry>();
 
-  constructor(farm: Farm, files: NodeFiles, log: Log) {
+  constructor(farm: Farm, files: NodeFiles, log: Log, isBoot: boolean) {
     this.farm = farm;
     this.files = files;
     this.log = log;
     this.node = files.client.host;
+    this.isBoot = isBoot;
   }
 
   /** Returns what is left for the administrator to do. */
   async run(): Promise<readonly Notice[]> {
-    for (const [path, rule] of lineRules) {
-      for (const each of path === rootKeysPath ? [path, ...otherRootKeys] : [path])
-        await this.attempt(each, () => this.merge(this.files.at(each), path, rule));
-    }
-    await this.attempt('etc/userdb', async () => this.reclaim(await changedOwnedFiles(this.files, this.farm)));
-    for (const [path, line] of pamLines) await this.attempt(path, () => this.prepend(this.files.at(path), line));
+    const { farm, files, node } = this;
+    await this.attempt('etc', async () => {
+      this.last = await readLastGiven(farm.directory, node);
+      this.next = new Map(this.last);
+    });
+    for (const [path, rule] of lineRules) await this.attempt(path, () => this.merge(path, rule));
+    await this.attempt('etc/userdb', async () => this.reclaim(await changedOwnedFiles(files, farm)));
+    for (const [path, line] of pamLines) await this.attempt(path, () => this.prepend(path, line));
     await this.attempt('etc/passwd', () => this.addSystemAccounts());
     for (const path of accountChecks.keys()) await this.attempt(path, () => this.checkAccounts(path));
-    if ((this.files.at(unconfirmedPath).seen?.size ?? 0) > 0) this.notices.push(unconfirmedNotice);
+    await this.attempt('etc/ssh', () => this.checkRootAccess());
+    await this.attempt('etc', async () => {
+      this.notices.push(...(await correctionNotices(files)));
+      if (!isDeepStrictEqual(this.next, this.last)) await storeLastGiven(farm.directory, node, this.next);
+    });
     return this.notices;
   }
 
@@ -118,99 +131,82 @@ class Enforcement {
     return hint;
   }
 
-  /** `source` is the path under which the farm gives these lines. */
-  private async merge(place: Place, source: string, rule: LineRule): Promise<void> {
-    const given = overlayText(place.below);
-    if (isUntouched(place)) return given === undefined ? undefined : this.adoptHiddenCopy(place, source, rule);
-    // Where the image has the file, a node's copy is an ordinary conflict, except for the access that it gives.
-    if (given === undefined && place.below !== undefined && !rule.grantsAccess) return;
-    const copy = await this.files.ownText(place);
-    if (copy !== undefined) return this.mergeCopy(place, copy, source, rule);
-    if (given !== undefined || (place.seen !== undefined && (await this.formerLines(source)).size > 0))
-      await this.reclaim([place.path]);
+  private async merge(path: string, rule: LineRule): Promise<void> {
+    const { files, log, isBoot } = this;
+    const context = { files, log, isBoot, record: await this.record(), reclaim: (one: string) => this.reclaim([one]) };
+    const entry = await correctLineFile(context, path, rule, this.last.get(path));
+    if (entry !== undefined) this.next.set(path, entry);
   }
 
-  /** Writes the farm's lines and those of `copy` to `place`. */
-  private async mergeCopy(place: Place, copy: OwnText, source: string, rule: LineRule): Promise<void> {
-    const given = overlayText(place.below);
-    const stamp = copy.object.atime.nanoseconds;
-    const merged = mergeLines(rule, { text: copy.text, stamp }, given ?? '', await this.formerLines(source));
-    if (merged.text === (isUntouched(place) ? given : copy.text)) return;
-    try {
-      await this.keepUnconfirmed(merged.unconfirmed);
-      await this.files.rewrite(place, merged.text, given === undefined ? undefined : place.below?.atime);
-    } catch (error) {
-      // Revocation must not depend on free space.
-      if (rule.grantsAccess) await this.files.overwrite(copy, withLinesDisabled(copy.text, merged.text));
-      throw error;
-    }
-    const fields = { node: this.node, path: `/${place.path}`, overridden: merged.overridden.length };
-    this.log(merged.overridden.length > 0 ? 'warn' : 'info', 'private.merged', fields);
-  }
-
-  private async keepUnconfirmed(keys: readonly string[]): Promise<void> {
-    if (keys.length === 0) return;
-    const place = this.files.at(unconfirmedPath);
-    const earlier = await this.files.ownText(place);
-    const text = textOf([...new Set([...linesOf(earlier?.text ?? ''), ...keys])]);
-    await (earlier === undefined ? this.files.create(place.path, text) : this.files.rewrite(place, text));
-  }
-
-  /** A node's first mount gives it a tagged fstab, which would hide the lines that it has added to the plain one. */
-  private async adoptHiddenCopy(place: Place, source: string, rule: LineRule): Promise<void> {
-    const plain = this.files.at(`${place.path}$$$$`);
-    const hidden = await this.files.ownText(plain);
-    if (hidden === undefined) return;
-    await this.mergeCopy(place, hidden, source, rule);
-    await this.files.setAside([plain.path]);
-  }
-
-  /** Without the record, there is still what the copy itself tells. */
-  private async formerLines(path: string): Promise<ReadonlySet<string>> {
+  /** Returns undefined if the record cannot be read, which doctor reports. */
+  private record(): Promise<GivenLines | undefined> {
     const record =
       records.get(this.farm) ??
-      readGivenLines(this.farm.directory).catch((error: unknown): GivenLines => {
+      readGivenLines(this.farm.directory).catch((error: unknown) => {
         records.delete(this.farm);
-        this.logFailure(path, error);
-        return new Map();
+        this.logFailure(homeKeysPath, error);
+        return undefined;
       });
     records.set(this.farm, record);
-    return linesGivenTo(await record, path, this.files.client);
+    return record;
+  }
+
+  private async checkRootAccess(): Promise<void> {
+    const record = (await this.record()) ?? new Map();
+    const former = linesGivenAs(record, givenNames(record, homeKeysPath, this.files.client));
+    const { readsFarmKeys, notices } = await checkRootAccess(this.files, former);
+    this.notices.push(...notices);
+    if (this.isBoot || !readsFarmKeys) await markKeyReader(this.farm.directory, this.node, readsFarmKeys);
   }
 
   private async reclaim(paths: readonly string[]): Promise<void> {
     if (paths.length === 0) return;
-    const restored = await this.files.setAside(paths);
+    const restored = await this.files.setAside(paths, true);
     const shown = paths.slice(0, maxNamed).map((path) => `/${path}`);
     const fields = { node: this.node, count: paths.length, paths: shown.join(' '), directory: restored.keptIn };
     this.log('warn', 'private.reclaimed', fields);
   }
 
-  private async prepend(place: Place, line: string): Promise<void> {
-    const copy = await this.files.ownText(place);
-    if (copy === undefined || !trimmedLines(overlayText(place.below) ?? '').includes(line)) return;
-    if (trimmedLines(copy.text).some((other) => other.replace(/\s+/g, ' ') === line)) return;
-    await this.files.rewrite(place, `${line}\n${copy.text}`);
-    this.log('info', 'private.merged', { node: this.node, path: `/${place.path}`, overridden: 0 });
+  private async prepend(path: string, line: string): Promise<void> {
+    const place = this.files.at(path);
+    const isGiven = trimmedLines(overlayText(place.below) ?? '').includes(line);
+    const copy = isGiven ? await this.files.ownText(place) : undefined;
+    const key = `${path}: ${line}`;
+    if (copy !== undefined && !trimmedLines(copy.text).some((other) => other.replace(/\s+/g, ' ') === line)) {
+      // The node has had this line, and so has removed it.
+      if (this.last.has(key)) await this.files.keep(place, copy.text, true);
+      await this.files.rewrite(place, `${line}\n${copy.text}`);
+      this.log('info', 'private.merged', { node: this.node, path: `/${place.path}`, overridden: 0 });
+    }
+    if (isGiven) this.next.set(key, { path: key, given: [] });
+    else this.next.delete(key);
   }
 
-  /** Only the node's own copies can lack an account. A file that it has deleted stays so. */
+  /**
+   * Adds the accounts that the image has gained since the last pass. Without a record none counts as new, since the
+   * node may have deleted it; the file is then a conflict if the image has changed.
+   */
   private async addSystemAccounts(): Promise<void> {
     const places = systemAccountFiles.map((file) => [file, this.files.at(file)] as const);
-    if (places.every(([, place]) => isUntouched(place))) return;
     const [ofImage, ofNode] = [new Map<AccountFile, string>(), new Map<AccountFile, string>()];
     for (const [file, place] of places) {
-      const given = await runCooperatively(readingText(place.below?.content, place.below?.size));
+      const given = await this.files.baseText(place);
       const seen = isUntouched(place) ? given : (await this.files.ownText(place))?.text;
       ofImage.set(file, given);
       if (seen !== undefined) ofNode.set(file, seen);
     }
-    const { lines, blocked } = missingAccounts(ofImage, ofNode);
+    const isNew = (file: AccountFile, name: string) => this.last.get(file)?.given.includes(name) === false;
+    const { lines, blocked } = missingAccounts(ofImage, ofNode, isNew);
     for (const [file, place] of places) {
       const added = lines.get(file);
-      if (added === undefined) continue;
-      await this.files.rewrite(place, textOf([...linesOf(ofNode.get(file) ?? ''), ...added]));
-      this.log('info', 'private.merged', { node: this.node, path: `/${file}`, overridden: 0 });
+      if (added !== undefined) {
+        await this.files.rewrite(place, textOf([...linesOf(ofNode.get(file) ?? ''), ...added]));
+        this.log('info', 'private.merged', { node: this.node, path: `/${file}`, overridden: 0 });
+      }
+      const names = systemNames(ofImage.get(file) ?? '', file);
+      // A deleted account stays known through images that lack it, and a blocked one stays new.
+      const had = [...(this.last.get(file)?.given ?? []), ...names.filter((name) => !blocked.includes(name))];
+      this.next.set(file, { path: file, given: isUntouched(place) ? names : [...new Set(had)] });
     }
     if (blocked.length > 0) this.notices.push(blockedNotice(blocked));
   }
@@ -231,8 +227,3 @@ function blockedNotice(names: readonly string[]): Notice {
     hint: `discard the node's own accounts with: farm private revert NODE /${systemAccountFiles.join(' /')}`,
   };
 }
-
-const unconfirmedNotice: Notice = {
-  message: `root's keys in /${unconfirmedPath} are disabled, because farm cannot tell whether they were revoked`,
-  hint: `on the node, move the keys that you still want to /${rootKeysPath}, and delete that file`,
-};

@@ -2,42 +2,57 @@
 import { createHash } from 'node:crypto';
 import { isComment, type LineRule, type Verdict } from './line-rules.ts';
 
-export interface NodeCopy {
+/** Identifies the lines of a file, in any order. */
+export interface Summary {
+  readonly count: number;
+  readonly digest: string;
+}
+
+/** The farm's side of a file. */
+export interface Given {
   readonly text: string;
-  /** The nanoseconds of the file's access time; see `copiedLength`. */
-  readonly stamp: number;
+  /** The version that the node had before; undefined if that was not recorded. */
+  readonly last: Summary | undefined;
+  /** The trimmed lines that the node may ever have been given. */
+  readonly former: ReadonlySet<string>;
 }
 
 export interface Merged {
-  /** The farm's lines, followed by the node's. */
+  /** The farm's lines, followed by the node's. It is the copy itself if only the order would change. */
   readonly text: string;
   /** The node's lines that contradict the farm's, and are comments now. */
   readonly overridden: readonly string[];
-  /** Keys that were taken out because they may have been revoked. */
-  readonly unconfirmed: readonly string[];
+  /** False only if it is certain that the merge changes nothing but what the farm itself has put into the copy. */
+  readonly undoesChanges: boolean;
 }
 
 const overriddenPrefix = '# overridden by farm: ';
 
-/** `given` is the farm's current file, and `former` has the trimmed lines that the farm has ever had in it. */
-export function mergeLines(rule: LineRule, copy: NodeCopy, given: string, former: ReadonlySet<string>): Merged {
-  const length = copiedLength(copy);
-  const current = trimmedLines(given);
-  const ever = new Set([...former, ...current, ...trimmedLines(copy.text.slice(0, length))]);
-  // Where it is known what was copied, a former line after it was added on purpose. That gives no access back, though.
-  const farms = length > 0 && !rule.grantsAccess ? new Set(current) : ever;
-  const rest = linesOf(copy.text.slice(length)).filter((line) => !farms.has(line.trim()));
-  const isHeader = (line: string) => rule.header?.test(line) === true;
-  const judge = rule.judge({ current, ever, isUnrecorded: length === 0 && rest.some(isHeader) });
+export function summaryOf(lines: readonly string[]): Summary {
+  const sorted = lines.map((line) => line.trim()).sort();
+  return { count: lines.length, digest: createHash('sha256').update(textOf(sorted), 'latin1').digest('base64url') };
+}
+
+export function mergeLines(rule: LineRule, copy: string, given: Given): Merged {
+  const lines = linesOf(copy);
+  const current = trimmedLines(given.text);
+  const known = new Set([...given.former, ...current]);
+  const copied = copiedLines(lines, known, [summaryOf(current), ...(given.last === undefined ? [] : [given.last])]);
+  const ever = new Set([...known, ...lines.filter((_, index) => copied?.has(index)).map((line) => line.trim())]);
+  const isExact = copied !== undefined && given.last !== undefined;
+  // Beside an intact version, a former line was added on purpose. Otherwise every line that farm has given is farm's.
+  const rest = lines.filter((line, index) => (isExact ? !copied.has(index) : !ever.has(line.trim())));
+  const isHeader = (line: string) => given.last === undefined && rule.header?.test(line) === true;
+  const judge = rule.judge({ current, ever, isUnrecorded: rest.some(isHeader) });
   const judged = rest
     .filter((line) => !isHeader(line))
     .map((line) => ({ line, verdict: isComment(line) ? ({ kind: 'own' } as const) : judge(line) }));
-  const linesWith = (kind: Verdict['kind']) =>
-    judged.filter((one) => one.verdict.kind === kind).map(({ line }) => line);
+  const merged = [...linesOf(given.text), ...judged.flatMap(({ line, verdict }) => remains(line, verdict))];
+  if (summaryOf(merged).digest === summaryOf(lines).digest) return { text: copy, overridden: [], undoesChanges: false };
   return {
-    text: textOf([...linesOf(given), ...judged.flatMap(({ line, verdict }) => remains(line, verdict))]),
-    overridden: linesWith('overridden'),
-    unconfirmed: linesWith('unconfirmed'),
+    text: textOf(merged),
+    overridden: judged.filter(({ verdict }) => verdict.kind === 'overridden').map(({ line }) => line),
+    undoesChanges: !isExact || judged.some(({ verdict }) => verdict.kind !== 'own'),
   };
 }
 
@@ -46,22 +61,26 @@ function remains(line: string, verdict: Verdict): readonly string[] {
   return [`${overriddenPrefix}${line}`, ...(verdict.rest === undefined ? [] : [verdict.rest])];
 }
 
-/** Hashing each line of a longer text would hold up other nodes. */
-const maxCopiedBytes = 1 << 20;
-
 /**
- * Returns the length of the overlay's file that a copy began as, or 0 if it no longer begins with that. The times of
- * an overlay's file are a hash of its content (`contentTime` in graft.ts), and a copy keeps the access time through
- * writes, compactions and new images. This holds for the trees of all released versions.
+ * Returns the indexes of the lines that make up the longest of these versions, or undefined if the node has removed or
+ * changed a line of each. They are the first lines, unless the node has put its own between them.
  */
-function copiedLength({ text, stamp }: NodeCopy): number {
-  const hash = createHash('sha256');
-  let length = 0;
-  for (const [line] of text.slice(0, maxCopiedBytes).matchAll(/[^\n]*\n/g)) {
-    length += line.length;
-    if (hash.update(line, 'latin1').copy().digest().readUInt32BE(0) % 1_000_000_000 === stamp) return length;
+function copiedLines(
+  lines: readonly string[],
+  known: ReadonlySet<string>,
+  versions: readonly Summary[],
+): ReadonlySet<number> | undefined {
+  const all = [...lines.keys()];
+  const ofFarm = all.filter((index) => known.has(lines[index]?.trim() ?? ''));
+  const longest = Math.max(...versions.map(({ count }) => count));
+  // A shorter last version counts too, since the farm may have added lines. A shorter current one would hide a removal.
+  for (const { count, digest } of versions.filter((each, index) => index > 0 || each.count === longest)) {
+    const found = [all, ofFarm]
+      .map((indexes) => indexes.slice(0, count))
+      .find((indexes) => summaryOf(indexes.map((index) => lines[index] ?? '')).digest === digest);
+    if (found !== undefined) return new Set(found);
   }
-  return 0;
+  return undefined;
 }
 
 /** Returns a text of the same length, in which each line that `merged` lacks is a comment. */

@@ -3,18 +3,20 @@
 import { posix } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../base/clock.ts';
-import type { Steps } from '../../base/steps.ts';
-import type { BaseObject } from '../../tree/base.ts';
+import { runCooperatively, type Steps } from '../../base/steps.ts';
+import type { BaseObject, Content } from '../../tree/base.ts';
 import { type Edit, isInPlace } from '../../tree/private/edits.ts';
 import type { PrivateStore } from '../../tree/private/private-store.ts';
 import { copiedUp } from '../../tree/private/reconcile.ts';
-import { baseAt, idAt, isAtOrBelow, objectOf, realPath } from '../../tree/private/root.ts';
+import { baseAt, entriesOf, idAt, isAtOrBelow, objectOf, type Root, realPath } from '../../tree/private/root.ts';
 import type { PrivateObject } from '../../tree/private/rows.ts';
 import type { TagClient } from '../../tree/tags/tags.ts';
+import { readingText } from '../../tree/text-content.ts';
 import { fromMilliseconds, isLater, nextTime } from '../../tree/timestamp.ts';
 import { type Timestamp, TreeError } from '../../tree/tree.ts';
 import { changeTree, type Draft } from '../../tree/updates/draft.ts';
 import { type Fate, type Restored, restore } from '../../tree/updates/restore.ts';
+import { creating, freeDirectory, listing } from './kept-versions.ts';
 
 /** What the node and the base have at a path. */
 export interface Place {
@@ -37,6 +39,16 @@ export function isUntouched({ seen, below }: Place): boolean {
   return seen?.id === below?.id && typeof seen?.content !== 'number';
 }
 
+/** Returns undefined for a file of the image, and for one that is too large to be held in memory. */
+export function overlayText(below: BaseObject | undefined): string | undefined {
+  return below?.origin !== undefined && below.content?.kind === 'bytes'
+    ? below.content.bytes.toString('latin1')
+    : undefined;
+}
+
+/** All nodes share one reading of a file of the image. */
+const imageTexts = new WeakMap<Content, string>();
+
 export class NodeFiles {
   private readonly store: PrivateStore;
   private readonly clock: Clock;
@@ -44,6 +56,10 @@ export class NodeFiles {
   constructor(store: PrivateStore, clock: Clock) {
     this.store = store;
     this.clock = clock;
+  }
+
+  get root(): Root {
+    return this.store.root;
   }
 
   get client(): TagClient {
@@ -75,6 +91,30 @@ export class NodeFiles {
     return names;
   }
 
+  /** Returns the paths of all that the node or the base has in a directory. */
+  pathsIn(path: string): readonly string[] {
+    const { seen, below } = this.at(path);
+    const ofNode = seen?.kind === 'directory' ? [...entriesOf(this.root, seen.id)].map(([name]) => name) : [];
+    const ofBase = [...(below?.directory?.visible(this.client, 0) ?? [])].map(({ name }) => name);
+    return [...new Set([...ofNode, ...ofBase])].map((name) => `${path}/${name}`);
+  }
+
+  /** Anything but a regular file counts as empty. */
+  async baseText({ below }: Pick<Place, 'below'>): Promise<string> {
+    const content = below?.content;
+    if (content === undefined) return '';
+    const text = imageTexts.get(content) ?? (await runCooperatively(readingText(content, below?.size)));
+    imageTexts.set(content, text);
+    return text;
+  }
+
+  /** Returns the text that the node reads. Anything but a regular file counts as empty. */
+  async seenText(place: Place): Promise<string> {
+    const own = await this.ownText(place);
+    if (own !== undefined || place.seen === undefined || typeof place.seen.content === 'number') return own?.text ?? '';
+    return this.baseText({ below: this.root.base.object(place.seen.id) });
+  }
+
   /** Returns undefined unless the node has a regular file of its own there, of at most `maxTextBytes`. */
   async ownText({ seen }: Place): Promise<OwnText | undefined> {
     const object = seen && this.store.object(seen.id);
@@ -88,7 +128,7 @@ export class NodeFiles {
    * Replaces a regular file's content in one journal entry. It keeps its handle and its hard links, as when an overlay
    * changes. Throws AGAIN if the node has changed it since `place` was looked up.
    */
-  async rewrite({ seen }: Place, text: string, atime?: Timestamp): Promise<void> {
+  async rewrite({ seen }: Place, text: string): Promise<void> {
     if (seen?.kind !== 'file') throw new TreeError('INVAL', 'it is not a regular file');
     const bytes = Buffer.from(text, 'latin1');
     await this.store.exclusively(async () => {
@@ -96,9 +136,7 @@ export class NodeFiles {
       const object = 'directory' in seen ? copiedUp(seen) : seen;
       const copy = await this.store.copy({ kind: 'bytes', bytes }, bytes.length);
       const times = this.timesAfter(object);
-      await this.store.commit([
-        { put: { ...object, ...copy, size: bytes.length, ...times, atime: atime ?? times.mtime } },
-      ]);
+      await this.store.commit([{ put: { ...object, ...copy, size: bytes.length, ...times, atime: times.mtime } }]);
     });
     await this.store.stable();
   }
@@ -123,37 +161,30 @@ export class NodeFiles {
     return { mtime: time, ctime: time };
   }
 
-  /** Creates a file that only root can read, in a directory that exists. */
-  async create(path: string, text: string): Promise<void> {
-    const bytes = Buffer.from(text, 'latin1');
-    await this.change(function* (draft) {
-      const parent = idAt(draft, posix.dirname(path));
-      if (parent === undefined || idAt(draft, path) !== undefined) throw new TreeError('AGAIN', `/${path} is in use`);
-      const [id, { now }] = [draft.newId(), draft];
-      const copy = yield* draft.copying({ kind: 'bytes', bytes }, bytes.length);
-      const common = {
-        kind: 'file',
-        mode: 0o600,
-        uid: 0,
-        gid: 0,
-        links: 1,
-        device: undefined,
-        target: undefined,
-      } as const;
-      draft.put({ ...common, ...copy, id, parent, size: bytes.length, atime: now, mtime: now, ctime: now });
-      draft.link(parent, posix.basename(path), id);
+  /** Keeps a copy of a text that is about to be rewritten. With `isReported`, doctor names it. */
+  keep(place: Place, text: string, isReported: boolean): Promise<void> {
+    return this.change(function* (draft) {
+      const directory = freeDirectory(draft);
+      yield* creating(draft, `${directory}/${place.path}`, text);
+      if (isReported) yield* listing(draft, directory, [place]);
     });
   }
 
   /**
    * Returns paths to the base's version, and keeps what the node had there. So it does with what hides their
-   * directories; one that the node has made again keeps its files, and shows the base's too.
+   * directories; one that the node has made again keeps its files, and shows the base's too. With `isReported`,
+   * doctor names them.
    */
-  setAside(paths: readonly string[]): Promise<Restored> {
+  setAside(paths: readonly string[], isReported: boolean): Promise<Restored> {
     const tops = paths.map((path) => `/${path}`);
-    return this.change((draft) => {
+    const places = paths.map((path) => this.at(path));
+    return this.change(function* (draft) {
       const inBase = tops.filter((top) => baseAt(draft, top) !== undefined);
-      return restore(draft, (edit) => fateOf(draft, edit, tops, inBase));
+      const restored = yield* restore(draft, (edit) => fateOf(draft, edit, tops, inBase));
+      if (!isReported || restored.paths.length === 0) return restored;
+      const keptIn = restored.keptIn ?? freeDirectory(draft);
+      yield* listing(draft, keptIn, places);
+      return { ...restored, keptIn };
     });
   }
 

@@ -3,6 +3,7 @@ import { posix } from 'node:path';
 import { permissionKeys } from '../../tree/private/rows.ts';
 import type { Farm } from '../config/farm.ts';
 import { isUntouched, type NodeFiles, type Place } from './node-files.ts';
+import { farmKeysPath, farmKeysSetting } from './root-keys.ts';
 
 /** These are the farm's even while it leaves them out. */
 const ownedFiles: readonly string[] = [
@@ -21,6 +22,8 @@ const ownedFiles: readonly string[] = [
   'etc/ssh/sshd_config.d/farm-nodes.conf',
   'etc/ssh/sshd_config.d/farm.conf',
   'etc/tmpfiles.d/farm-users.conf',
+  farmKeysPath,
+  farmKeysSetting,
 ];
 
 const accountDirectories: readonly string[] = ['etc/userdb', 'etc/ssh/authorized_keys.d'];

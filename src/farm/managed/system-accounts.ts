@@ -35,11 +35,22 @@ function isSystem({ id }: Entry): boolean {
   return (Number(id) > 0 && Number(id) < 1000) || (Number(id) >= 60_000 && Number(id) < 65_000);
 }
 
-/** `node` has the files as the node sees them. */
-export function missingAccounts(image: AccountTexts, node: AccountTexts): MissingAccounts {
+export function systemNames(text: string, file: AccountFile): readonly string[] {
+  // The password files have no ids.
+  return entriesOf(new Map([[file, text]]), file)
+    .filter((entry) => file.endsWith('shadow') || isSystem(entry))
+    .map(({ name }) => name);
+}
+
+/** `node` has the files as the node sees them. A name that is not new in a file was deleted there, and stays so. */
+export function missingAccounts(
+  image: AccountTexts,
+  node: AccountTexts,
+  isNew: (file: AccountFile, name: string) => boolean,
+): MissingAccounts {
   const lacked = (file: AccountFile): readonly Entry[] => {
     const names = new Set(entriesOf(node, file).map(({ name }) => name));
-    return node.has(file) ? entriesOf(image, file).filter(({ name }) => !names.has(name)) : [];
+    return node.has(file) ? entriesOf(image, file).filter(({ name }) => !names.has(name) && isNew(file, name)) : [];
   };
   const idsIn = (file: AccountFile) => new Set(entriesOf(node, file).map(({ id }) => id));
   const [uids, gids] = [idsIn('etc/passwd'), idsIn('etc/group')];

@@ -14,6 +14,8 @@ import type { OverlayFile } from '../../tree/graft.ts';
 import { overlayDirectory } from '../config/directory.ts';
 import type { Farm } from '../config/farm.ts';
 import type { HostKey } from '../config/ssh-keys.ts';
+import { anyNodeNeedsHomeKeys } from '../managed/key-readers.ts';
+import { placeRootKeys } from '../managed/root-keys.ts';
 import { unknownOwners } from './file-owners.ts';
 import { type EffectiveMap, effectiveMap, farmMap, ownMapPath } from './own-map.ts';
 import { combineOverlays } from './site-precedence.ts';
@@ -92,6 +94,11 @@ export function renderFarmOverlay(options: FarmOverlayOptions): FarmOverlay {
     else if (used !== undefined) good.set(source.origin, used);
   }
   const combined = combineOverlays(farm, builtin.values(), own.values());
+  placeRootKeys(
+    combined.files,
+    (file) => isOwnFile(directory, file),
+    () => anyNodeNeedsHomeKeys(directory, farm),
+  );
   const sorted = sortedFiles(combined.files);
   for (const fault of ownerProblems(farm, sorted)) if (!faults.has(fault.file)) faults.set(fault.file, fault);
   return {

@@ -155,21 +155,21 @@ export class NodeViews implements NfsExports {
     const view = this.open.get(node.name);
     if (view === undefined) return;
     await settleAtBoot({ ...view, node }, this.clock, this.log);
-    await this.enforce(node.name, view.store);
+    await this.enforce(node.name, view.store, true);
   }
 
   /** Does it again later, since until then the node can write back an old version from its cache. */
-  private enforce(name: string, store: PrivateStore): Promise<void> {
-    const enforce = async () => {
+  private enforce(name: string, store: PrivateStore, isBoot = false): Promise<void> {
+    const enforce = async (atBoot = false) => {
       const { farm, byName } = this.live.published;
       const node = byName.get(name);
       if (this.open.get(name)?.store !== store) return;
       if (node !== undefined) await followForget(node, store).catch((error: unknown) => this.logError(error));
-      await enforceManagedFiles(farm, store, this.clock, this.log);
+      await enforceManagedFiles(farm, store, this.clock, this.log, atBoot);
     };
     clearTimeout(this.repeats.get(name));
     this.repeats.set(name, setTimeout(() => this.isClosed || this.enqueue(name, enforce), cacheLifeMs).unref());
-    return enforce();
+    return enforce(isBoot);
   }
 
   readonly view = (owner: number, generation: number, client: Ipv4): ServedTree | undefined => {

@@ -9,6 +9,7 @@ import { adaptOverlay } from '../../../src/farm/images/adapt-overlay.ts';
 import { trialOverlay } from '../../../src/farm/published/farm-overlay.ts';
 import type { OverlayFile } from '../../../src/tree/graft.ts';
 import { debian, type Files, rocky8, rocky9, runtime, slurmIn, suse, viewOf } from '../../support/viewed-root.ts';
+import { publicKey } from '../managed/served-node.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'farm-adapt-'));
 
@@ -83,7 +84,7 @@ it("the farm's own files stay as they are", async () => {
 it('an sshd without drop-ins gets their settings first, and their Match blocks last', async () => {
   const found = await changes(rocky8, overlayOf('users: { ann: { uid: 2001 } }\nsealed: true'));
   expect(found['etc/ssh/sshd_config']?.text).toMatch(
-    /authorized_keys\.d\/%u\n.*\nAuthorizedKeysFile \.ssh\/authorized_keys\n\nMatch User ann\n/s,
+    /authorized_keys\.d\/%u\n.*\nAuthorizedKeysFile \.ssh\/authorized_keys\n\nMatch User root\n.*\nMatch User ann\n/s,
   );
   expect(found).not.toHaveProperty(['etc/nsswitch.conf']);
 });
@@ -140,4 +141,20 @@ it('NetworkManager beside systemd-networkd gets its NICs from udev at once, and 
   const path = 'etc/systemd/system/NetworkManager.service.d/farm.conf';
   expect(Object.keys(found)).toEqual([path]);
   expect(found[path]?.text).toMatch(/^Wants=systemd-udev-trigger.service$.*network reserve all$/ms);
+});
+
+const withKeys = overlayOf(`ssh_keys: ["${publicKey('boss')}"]`);
+const include = 'Include /etc/ssh/sshd_config.d/*.conf\n';
+
+it.each([
+  ['Dropbear', { 'usr/sbin/dropbear': '' }],
+  ['OpenSSH 8.2', { 'usr/sbin/sshd': 'OpenSSH_8.2p1' }],
+  [
+    'a Match block for root before the Include',
+    { 'etc/ssh/sshd_config': `Match User root\nAuthorizedKeysFile .ssh/authorized_keys\n${include}` },
+  ],
+])("an image with %s has the keys in root's home", async (_what, files) => {
+  const home = 'root/.ssh/authorized_keys';
+  expect((await changes({ ...debian, ...files }, withKeys))[home]?.text).toContain(publicKey('boss'));
+  expect(await changes(debian, withKeys)).not.toHaveProperty([home]);
 });

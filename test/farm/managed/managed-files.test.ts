@@ -1,185 +1,14 @@
 // Tests that farm.yaml holds in the root of a node that has written to the same files.
-import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { loadFarm } from '../../../src/farm/config/config.ts';
-import { managedFileFindings } from '../../../src/farm/explain/doctor-managed.ts';
-import { PrivateStore } from '../../../src/tree/private/private-store.ts';
-import { TreeError } from '../../../src/tree/tree.ts';
+import { describe, expect, it } from 'vitest';
 import { publicKey, ServedNode } from './served-node.ts';
 
 const keysFile = '/root/.ssh/authorized_keys';
 const keys = (...names: readonly string[]) => names.map(publicKey);
 const keyLine = (name: string) => `${publicKey(name)}\n`;
-const findings = async (node: ServedNode) =>
-  (await managedFileFindings(loadFarm(node.directory))).map(({ message }) => message);
-
-type Deed = (node: ServedNode) => Promise<unknown>;
-const appendOwn: Deed = (node) => node.append(keysFile, keyLine('own'));
-const replaceWithOwn: Deed = async (node) => node.replace(keysFile, `${await node.read(keysFile)}${keyLine('own')}`);
-
-describe("root's keys", () => {
-  const deeds: readonly (readonly [string, Deed, readonly string[]])[] = [
-    ['appended a key', appendOwn, ['own']],
-    ['replaced the file by an edited one', replaceWithOwn, ['own']],
-    ['appended the same key again', (node) => node.append(keysFile, `no-pty ${publicKey('leaver')}`), []],
-    ['written only that key and its own', (node) => node.replace(keysFile, keys('leaver', 'own').join('\n')), ['own']],
-    ['deleted the file', (node) => node.remove(keysFile), []],
-    ['deleted the directory', (node) => node.remove('/root/.ssh'), []],
-    [
-      'made the directory again',
-      async (node) => {
-        await node.remove('/root/.ssh');
-        await node.create('/root/.ssh', { kind: 'directory' });
-      },
-      [],
-    ],
-    [
-      'made the directory again, with keys',
-      async (node) => {
-        await node.remove('/root/.ssh');
-        await node.create('/root/.ssh', { kind: 'directory' });
-        await node.append(keysFile, keyLine('own') + keyLine('leaver'));
-      },
-      ['own'],
-    ],
-    ...[keysFile, '/root/.ssh'].map((path): (typeof deeds)[number] => [
-      `made ${path} a symlink`,
-      async (node) => {
-        await node.remove(path);
-        await node.create(path, { kind: 'symlink', target: '/elsewhere' });
-      },
-      [],
-    ]),
-    ['made the file huge', (node) => node.append(keysFile, '#\n'.repeat(3 << 20)), []],
-  ];
-
-  it.each(deeds)('follow farm.yaml on a running node that has %s', async (_what, deed, own) => {
-    const node = await ServedNode.start({ keys: ['boss', 'leaver'] });
-    await deed(node);
-    await node.configure({ keys: ['boss', 'new'] });
-    expect(await node.lines(keysFile)).toEqual(keys('boss', 'new', ...own));
-    await node.configure({ keys: ['boss'] });
-    expect(await node.lines(keysFile)).toEqual(keys('boss', ...own));
-    await node.configure({ keys: [] });
-    expect((await node.lines(keysFile)) ?? []).toEqual(keys(...own));
-    await node.configure({ keys: ['last'] });
-    expect(await node.lines(keysFile)).toEqual(keys('last', ...own));
-    expect([await findings(node), node.conflicts()]).toEqual([[], []]);
-  });
-
-  it('lose a revoked key that the node writes back from its cache', async () => {
-    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
-    onTestFinished(() => void vi.useRealTimers());
-    const node = await ServedNode.start({ keys: ['boss', 'leaver'] });
-    const cached = await node.read(keysFile);
-    await node.configure({});
-    await node.replace(keysFile, cached + keyLine('own'));
-    vi.advanceTimersByTime(120_000);
-    expect(await node.lines(keysFile)).toEqual(keys('boss', 'own'));
-  });
-
-  it("are an ordinary conflict if they are the image's", async () => {
-    const node = await ServedNode.start({ keys: [] });
-    await node.newImage({ [keysFile.slice(1)]: keyLine('first') });
-    await node.boot();
-    await appendOwn(node);
-    await node.newImage({ [keysFile.slice(1)]: keyLine('second') });
-    expect(node.conflicts()).toEqual([keysFile]);
-  });
-
-  it("lose a node's own key that came into farm.yaml and left it while the node was off", async () => {
-    const node = await ServedNode.start({});
-    await appendOwn(node);
-    await node.append(`${keysFile}2`, keyLine('own') + keyLine('second'));
-    for (const names of [['boss', 'own'], ['boss']]) {
-      await node.stop();
-      await node.configure({ keys: names });
-      node.serve();
-    }
-    expect([await node.lines(keysFile), await node.lines(`${keysFile}2`)]).toEqual([keys('boss'), keys('second')]);
-  });
-
-  it('come back at the next boot, and the file keeps its handle', async () => {
-    const node = await ServedNode.start({});
-    await node.replace(keysFile, keyLine('own'));
-    const id = await node.find(keysFile);
-    await node.boot();
-    expect([await node.lines(keysFile), await node.find(keysFile)]).toEqual([keys('boss', 'own'), id]);
-  });
-
-  it('follow farm.yaml on a node that is above its quota', async () => {
-    const node = await ServedNode.start({ keys: ['leaver'] });
-    await appendOwn(node);
-    await node.configure({ keys: ['boss'], profile: 'quota: { bytes: 1k, objects: 1 }' });
-    expect(await node.lines(keysFile)).toEqual(keys('boss', 'own'));
-  });
-
-  it('lose a revoked key even if the disk is full, and doctor names the node until it is put right', async () => {
-    const node = await ServedNode.start({ keys: ['boss', 'leaver'] });
-    await appendOwn(node);
-    const copy = vi.spyOn(PrivateStore.prototype, 'copy').mockRejectedValue(new TreeError('NOSPC'));
-    onTestFinished(() => copy.mockRestore());
-    await node.configure({ keys: ['boss', 'new'] });
-    expect(await node.lines(keysFile)).toEqual(keys('boss', 'own'));
-    expect(await findings(node)).toEqual([`n1: ${keysFile} could not be made to follow farm.yaml: NOSPC`]);
-    copy.mockRestore();
-    await node.boot();
-    expect([await node.lines(keysFile), await findings(node)]).toEqual([keys('boss', 'new', 'own'), []]);
-  });
-
-  it("follow the administrator's own version, which does not revoke a key on other nodes", async () => {
-    const node = await ServedNode.start({});
-    node.onServer(`overlays/root${keysFile}$$HOST=n2$$`, keyLine('own'));
-    node.onServer(`overlays/root${keysFile}`, keyLine('first'));
-    await node.configure({});
-    await replaceWithOwn(node);
-    node.onServer(`overlays/root${keysFile}`, keyLine('second'));
-    await node.configure({});
-    expect(await node.lines(keysFile)).toEqual(keys('second', 'own'));
-  });
-
-  it('are still revoked in an appended file if the record is damaged, which doctor reports', async () => {
-    const node = await ServedNode.start({ keys: ['boss', 'leaver'] });
-    await appendOwn(node);
-    node.onServer('state/given-lines.json', '{');
-    await node.configure({});
-    expect(await node.lines(keysFile)).toEqual(keys('boss', 'own'));
-    expect(await findings(node)).toEqual([expect.stringContaining('given-lines.json is damaged')]);
-  });
-});
-
-describe('a copy that a released version has stored, with a key that was revoked before the upgrade', () => {
-  async function upgraded(deed: Deed): Promise<ServedNode> {
-    const node = await ServedNode.start({}, false);
-    const template = `overlays/root${keysFile}`;
-    node.onServer(template, `# \`ssh_keys\` of farm.yaml.\n${keyLine('boss')}${keyLine('leaver')}`);
-    await node.configure({});
-    await deed(node);
-    await node.stop();
-    rmSync(join(node.directory, template));
-    await node.newImage({ 'etc/added': '' });
-    node.serve();
-    await node.boot();
-    return node;
-  }
-
-  it("keeps the node's key if that was appended", async () => {
-    const node = await upgraded(appendOwn);
-    expect([await node.lines(keysFile), await findings(node)]).toEqual([keys('boss', 'own'), []]);
-  });
-
-  it('otherwise has both keys disabled, until the administrator moves one back', async () => {
-    const node = await upgraded(replaceWithOwn);
-    expect(await node.lines(keysFile)).toEqual(keys('boss'));
-    expect(await node.lines(`${keysFile}.unconfirmed`)).toEqual(keys('leaver', 'own'));
-    expect(await findings(node)).toEqual([expect.stringMatching(/^n1: .*authorized_keys.unconfirmed are disabled/)]);
-    await appendOwn(node);
-    await node.remove(`${keysFile}.unconfirmed`);
-    await node.boot();
-    expect([await node.lines(keysFile), await findings(node)]).toEqual([keys('boss', 'own'), []]);
-  });
-});
+const corrected = (path: string) =>
+  `n1: farm has corrected the node's changes to ${path}, and kept the earlier state in /.farm-discarded`;
 
 describe('mounts and hosts', () => {
   const points = async (node: ServedNode) => (await node.lines('/etc/fstab'))?.map((line) => line.split(' ')[1]);
@@ -196,7 +25,33 @@ describe('mounts and hosts', () => {
       await node.configure({ profile });
       expect(await points(node)).toEqual([...shared, '/mnt']);
     }
-    expect(node.conflicts()).toEqual([]);
+    expect([node.conflicts(), await node.findings()]).toEqual([[], []]);
+  });
+
+  it('are restored with a copy and a warning, which lasts until its list is deleted', async () => {
+    const node = await ServedNode.start({ profile: 'shared: [/home]' });
+    const own = 'nas:/home /home nfs rw 0 0\n';
+    await node.replace('/etc/fstab', own);
+    for (let boots = 0; boots < 2; boots++) {
+      await node.boot();
+      expect(await node.lines('/etc/fstab')).toEqual([expect.stringMatching(/^10.11.0.1:\/home /)]);
+      expect([await node.keptVersions('/etc/fstab'), await node.findings()]).toEqual([
+        [own],
+        [corrected('/etc/fstab')],
+      ]);
+    }
+    await node.remove(`/.farm-discarded/${await node.names('/.farm-discarded')}/corrected-by-farm`);
+    await node.boot();
+    expect(await node.findings()).toEqual([]);
+  });
+
+  it('leave with the tag by which the node had them', async () => {
+    const node = await ServedNode.start({});
+    node.onServer('overlays/root/etc/fstab$$GROUP=gpu$$', 'nas:/a /a nfs ro 0 0\n');
+    await node.configure({ profile: 'shared: [], tags: [gpu]' });
+    await node.replace('/etc/fstab', 'nas:/b /b nfs ro 0 0\nnas:/a /a nfs ro 0 0\n');
+    await node.configure({ profile: 'shared: []' });
+    expect(await points(node)).toEqual(['/b']);
   });
 
   it("lose a mount that came after the node had changed the file's mode", async () => {
@@ -256,6 +111,17 @@ describe('users', () => {
     expect(await node.read(`/.farm-discarded/${time}${annsKeys}`)).toContain(publicKey('own'));
   });
 
+  it('get back a file that the node has deleted or opened, and doctor says so', async () => {
+    const node = await ServedNode.start(ann());
+    await node.remove(record);
+    await node.change(annsKeys, { mode: 0o666 });
+    await node.boot();
+    expect((await node.keptVersions('/corrected-by-farm')).join('')).toBe(
+      `${record}\tdeleted\n${annsKeys}\tfile with mode 666 and owner 0:0\n`,
+    );
+    expect(await node.findings()).toEqual([corrected(record), corrected(annsKeys)]);
+  });
+
   it.each(['users: { bob: { uid: 1002 } }', ''])("leave with %j, and a local account's files stay", async (more) => {
     const node = await ServedNode.start(ann());
     await node.replace(record, '{"userName":"ann","uid":1001}');
@@ -295,18 +161,27 @@ describe('users', () => {
     );
   });
 
+  it("get farm's line of PAM back, and doctor says so", async () => {
+    const node = await ServedNode.start(ann());
+    await node.replace('/etc/pam.d/common-auth', 'auth required pam_deny.so\n');
+    await node.boot();
+    expect(await node.keptVersions('/etc/pam.d/common-auth')).toEqual(['auth required pam_deny.so\n']);
+    expect(await node.findings()).toEqual([corrected('/etc/pam.d/common-auth')]);
+  });
+
   it('are reported if a local account hides them', async () => {
     const node = await ServedNode.start({});
     await node.append('/etc/passwd', 'ann:x:1000:1000::/home/ann:/bin/sh\n');
     await node.configure(ann());
     await node.tree();
-    expect(await findings(node)).toEqual([expect.stringMatching(/^n1: .*\/etc\/passwd has an account ann/)]);
+    expect(await node.findings()).toEqual([expect.stringMatching(/^n1: .*\/etc\/passwd has an account ann/)]);
   });
 });
 
 it('nothing is written for a node that has left these files alone, or has only added to them', async () => {
   const node = await ServedNode.start({ more: 'users: { ann: { uid: 1001 } }' });
-  await appendOwn(node);
+  await node.boot();
+  await node.append(keysFile, keyLine('own'));
   const at = join(node.directory, 'state/private/n1');
   const stored = () => [readdirSync(at, { recursive: true }).sort(), readFileSync(join(at, 'journal'), 'utf8')];
   const before = stored();

@@ -1,20 +1,59 @@
 // Tests the rules that merge the farm's lines with a node's.
 import { describe, expect, it } from 'vitest';
-import { lineRules, rootKeysPath } from '../../../src/farm/managed/line-rules.ts';
+import { lineRules } from '../../../src/farm/managed/line-rules.ts';
 import { accountChecks } from '../../../src/farm/managed/local-accounts.ts';
-import { mergeLines, textOf, withLinesDisabled } from '../../../src/farm/managed/merge-lines.ts';
+import { mergeLines, summaryOf, textOf, withLinesDisabled } from '../../../src/farm/managed/merge-lines.ts';
+import { homeKeysPath } from '../../../src/farm/managed/root-keys.ts';
 
 const key = (name: string): string => `ssh-ed25519 AAAA${name.padEnd(40, 'x')} ${name}`;
 const oldHeader = '# `ssh_keys` of farm.yaml.';
 
-function merge(path: string, text: string, given: readonly string[], former: readonly string[] = []) {
+/** `last` is the version that the node had before, if that is recorded. */
+function merge(
+  path: string,
+  text: string,
+  given: readonly string[],
+  former: readonly string[] = [],
+  last?: readonly string[],
+) {
   const rule = lineRules.get(path);
   if (rule === undefined) throw new Error(`no rule for ${path}`);
-  const once = (from: string) => mergeLines(rule, { text: from, stamp: 0 }, textOf(given), new Set(former));
-  const merged = once(text);
-  expect(once(merged.text)).toEqual({ text: merged.text, overridden: [], unconfirmed: [] });
+  const once = (from: string, before: readonly string[] | undefined) =>
+    mergeLines(rule, from, { text: textOf(given), last: before && summaryOf(before), former: new Set(former) });
+  const merged = once(text, last);
+  const unchanged = { text: merged.text, overridden: [], undoesChanges: false };
+  expect(once(merged.text, given)).toEqual(unchanged);
   return merged;
 }
+
+describe("a merge undoes a node's changes", () => {
+  const [a, b, c, own] = ['10.0.0.1 a', '10.0.0.2 b', '10.0.0.3 c', '10.0.0.9 own'];
+
+  it.each([
+    ['appended a line', [a, b, own], [a, c, own], false],
+    ["put a line between the farm's", [b, own, a], [a, c, own], false],
+    ['deleted a line', [b, own], [a, c, own], true],
+    ['changed a line', ['10.0.0.7 a', b], [a, c, '# overridden by farm: 10.0.0.7 a'], true],
+  ])('or does not, if that has %s', (_what, copy, lines, undoesChanges) => {
+    expect(merge('etc/hosts', textOf(copy), [a, c], [a, b, c], [a, b])).toMatchObject({
+      text: textOf(lines),
+      undoesChanges,
+    });
+  });
+
+  it('for all that farm knows, if the last version is not recorded', () => {
+    expect(merge('etc/hosts', textOf([a, b, own]), [a], [a, b])).toMatchObject({
+      text: textOf([a, own]),
+      undoesChanges: true,
+    });
+  });
+
+  it('not if it was done before a crash that lost its record', () => {
+    const merged = textOf([a, b, own]);
+    expect(merge('etc/hosts', merged, [a, b], [a, b], [a]).text).toBe(merged);
+    expect(merge('etc/hosts', merged, [a, b], [a, b, c], [a, b, c]).text).toBe(merged);
+  });
+});
 
 describe("root's keys", () => {
   it.each([
@@ -23,27 +62,27 @@ describe("root's keys", () => {
     ['with another comment', key('left').replace(/ left$/, ' laptop')],
     ['with blanks and a CR', `\t${key('left')} \r`],
   ])('lose a revoked key %s', (_how, line) => {
-    const { text } = merge(rootKeysPath, `${line}\n${key('own')}`, [key('boss')], [key('left')]);
+    const { text } = merge(homeKeysPath, `${line}\n${key('own')}`, [key('boss')], [key('left')]);
     expect(text).toBe(textOf([key('boss'), key('own')]));
   });
 
   it("regain a key that the node has restricted or made a comment, and keep the node's comments", () => {
     const text = textOf([`command="false" ${key('boss')}`, `#${key('ann')}`, '', '# caf\xe9']);
-    expect(merge(rootKeysPath, text, [key('boss'), key('ann')]).text).toBe(
+    expect(merge(homeKeysPath, text, [key('boss'), key('ann')]).text).toBe(
       textOf([key('boss'), key('ann'), `#${key('ann')}`, '', '# caf\xe9']),
     );
   });
 
-  it('are unconfirmed in a copy from before the record, unless the farm has them now', () => {
-    expect(merge(rootKeysPath, textOf([oldHeader, key('boss'), key('who')]), [key('boss')])).toMatchObject({
+  it('are removed from a copy from before the record, unless the farm has them now', () => {
+    expect(merge(homeKeysPath, textOf([oldHeader, key('boss'), key('who')]), [key('boss')])).toMatchObject({
       text: textOf([key('boss')]),
-      unconfirmed: [key('who')],
+      undoesChanges: true,
     });
   });
 
   it("stay if that header is in the administrator's own template", () => {
     const text = textOf([oldHeader, key('boss'), key('own')]);
-    expect(merge(rootKeysPath, text, [oldHeader, key('boss')]).text).toBe(text);
+    expect(merge(homeKeysPath, text, [oldHeader, key('boss')]).text).toBe(text);
   });
 
   it('can be disabled without a change of length', () => {
@@ -59,11 +98,10 @@ describe('fstab', () => {
     );
   });
 
-  it('knows generated lines by their options in a copy from before the record', () => {
-    const stale = 'a:/old /old nfs _netdev,x-systemd.mount-timeout=2min 0 0';
-    const header = '# `shared` and `mounts` of farm.yaml. The root is mounted by the initramfs.';
-    expect(merge('etc/fstab', textOf([header, stale, 'b:/x /x nfs ro 0 0']), []).overridden).toEqual([stale]);
-    expect(merge('etc/fstab', textOf([stale]), []).overridden).toEqual([]);
+  it("keeps a line of an unrecorded copy that only looks like the farm's", () => {
+    const similar = 'nas:/data /data nfs _netdev,x-systemd.mount-timeout=2min 0 0';
+    const text = textOf(['# `shared` and `mounts` of farm.yaml. The root is mounted by the initramfs.', similar]);
+    expect(merge('etc/fstab', text, []).text).toBe(text);
   });
 });
 

@@ -6,7 +6,9 @@ import { fileURLToPath } from 'node:url';
 import { onTestFinished } from 'vitest';
 import { ipv4 } from '../../../src/base/addresses.ts';
 import { whenReady } from '../../../src/base/disk/waiting-call.ts';
+import { loadFarm } from '../../../src/farm/config/config.ts';
 import { treeConflicts } from '../../../src/farm/conflicts/tree-conflicts.ts';
+import { managedFileFindings } from '../../../src/farm/explain/doctor-managed.ts';
 import { Images } from '../../../src/farm/images/images.ts';
 import { LiveFarm } from '../../../src/farm/published/live.ts';
 import { NodeViews } from '../../../src/farm/roots/views.ts';
@@ -25,6 +27,8 @@ export function publicKey(name: string): string {
 
 export interface Settings {
   readonly keys?: readonly string[];
+  /** Real keys, which take the place of `keys`. */
+  readonly keyLines?: readonly string[];
   /** More keys of the profile, and of farm.yaml. */
   readonly profile?: string;
   readonly more?: string;
@@ -69,12 +73,12 @@ export class ServedNode {
   }
 
   /** Writes farm.yaml, and has a running server read it. */
-  async configure({ keys = ['boss'], profile = '', more = '', otherNodes = '' }: Settings): Promise<void> {
+  async configure({ keys = ['boss'], keyLines, profile = '', more = '', otherNodes = '' }: Settings): Promise<void> {
     this.onServer(
       'farm.yaml',
       `name: lab
 networks: { main: { interface: eth1, address: 10.11.0.1/24 } }
-ssh_keys: ${JSON.stringify(keys.map(publicKey))}
+ssh_keys: ${JSON.stringify(keyLines ?? keys.map(publicKey))}
 profiles: { default: { image: test, ${profile} } }
 nodes: { n1: { id: 1, mac: "52:54:00:12:34:56", ip: 10.11.0.10 }, ${otherNodes} }
 ${more}\n`,
@@ -170,6 +174,24 @@ ${more}\n`,
     await this.append(`${path}.new`, text);
     const [directory, name] = [await this.idOf(posix.dirname(path)), posix.basename(path)];
     await (await this.tree()).rename(directory, `${name}.new`, directory, name);
+  }
+
+  async change(path: string, to: { readonly uid?: number; readonly mode?: number }): Promise<void> {
+    await (await this.tree()).change(await this.idOf(path), to);
+  }
+
+  /** Returns the warnings of doctor. */
+  async findings(): Promise<readonly string[]> {
+    await this.tree();
+    return (await managedFileFindings(loadFarm(this.directory))).map(({ message }) => message);
+  }
+
+  /** Returns the versions of a file that are in /.farm-discarded. */
+  async keptVersions(path: string): Promise<readonly string[]> {
+    const texts = [];
+    const times = (await this.find('/.farm-discarded')) === undefined ? [] : await this.names('/.farm-discarded');
+    for (const time of times) texts.push(await this.read(`/.farm-discarded/${time}${path}`));
+    return texts.filter((text) => text !== undefined);
   }
 
   /** Like `rm -r`. */

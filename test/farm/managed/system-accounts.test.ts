@@ -69,3 +69,15 @@ it.each([
   expect(seen['etc/passwd']).toBe(first['etc/passwd'] + own['etc/passwd']);
   expect(warnings).toEqual([expect.stringMatching(/^n1: .* _lldpd are missing, because the node has given their ids/)]);
 });
+
+it('a system account that the node has deleted stays so, also through an image without it', async () => {
+  const node = await ServedNode.start({});
+  await node.newImage(joined(first, daemon));
+  await node.boot();
+  for (const path of paths) await node.replace(`/${path}`, `${first[path]}own:!:70000:70000:::\n`);
+  for (const image of [joined(first, daemon), joined(first), { ...joined(first, daemon), 'etc/new': '' }]) {
+    await node.newImage(image);
+    await node.boot();
+    for (const path of paths) expect(await node.read(`/${path}`)).not.toContain('_lldpd');
+  }
+});

@@ -1,0 +1,131 @@
+// Checks what sshd makes of root's keys on one node. It only reports, since all these files are the node's to change.
+import { isDeepStrictEqual } from 'node:util';
+import { trimmedLines } from './merge-lines.ts';
+import { isUntouched, type NodeFiles, type Place } from './node-files.ts';
+import type { Notice } from './notices.ts';
+import { farmKeysPath, farmKeysSetting, homeKeysPath, keysIn } from './root-keys.ts';
+import {
+  farmKeysObstacle,
+  namesFarmKeys,
+  type RootLogin,
+  rootLoginOf,
+  sshdDropInDirectories,
+  sshdMainFiles,
+  unsafeParent,
+} from './sshd-config.ts';
+
+export interface RootAccess {
+  /** An sshd that starts now takes keys from farm's file. This also holds for a root without sshd. */
+  readonly readsFarmKeys: boolean;
+  readonly notices: readonly Notice[];
+}
+
+const nodeKeyPaths = [homeKeysPath, `${homeKeysPath}2`, 'etc/ssh/authorized_keys.d/root'];
+/** Version 0.5.0 has moved keys to this file. */
+const unconfirmedPath = `${homeKeysPath}.unconfirmed`;
+const checkedAgain = 'farm looks again when the node boots or farm.yaml changes';
+const overlayHint = `farm overlay edit '/${homeKeysPath}$$HOST=NODE$$'`;
+
+/** `formerLines` has all that the overlays have ever given to this node as root's keys. */
+export async function checkRootAccess(files: NodeFiles, formerLines: ReadonlySet<string>): Promise<RootAccess> {
+  const places = [...sshdMainFiles, ...sshdDropInDirectories.flatMap((path) => files.pathsIn(path))].map(
+    (path) => [path, files.at(path)] as const,
+  );
+  const login = await loginBy(places, 'seen', (place) => files.seenText(place));
+  const ofBase = await loginBy(places, 'below', (place) => files.baseText(place));
+  const seen = (path: string) => files.at(path).seen;
+  const obstacle = login && farmKeysObstacle(login, seen);
+  const homeObstacle = login?.checksModes === false ? undefined : unsafeParent(homeKeysPath, seen);
+  // An image with such an obstacle gets the keys in root's home.
+  const isMadeUpFor =
+    ofBase !== undefined &&
+    farmKeysObstacle(ofBase, (path) => files.at(path).below) !== undefined &&
+    login?.keyFiles.some((file) => file.endsWith('.ssh/authorized_keys')) === true;
+  const notices = [
+    obstacle !== undefined && !isMadeUpFor && farmKeysNotice(obstacle),
+    homeObstacle !== undefined && homeNotice(homeObstacle),
+    ...(login === undefined ? [] : settingNotices(login, ofBase)),
+    ...(await ownKeyNotices(files, formerLines)),
+    (seen(unconfirmedPath)?.size ?? 0) > 0 && unconfirmedNotice,
+  ];
+  return { readsFarmKeys: obstacle === undefined, notices: notices.filter((notice) => notice !== false) };
+}
+
+async function loginBy(
+  places: readonly (readonly [string, Place])[],
+  side: 'seen' | 'below',
+  textOf: (place: Place) => Promise<string>,
+): Promise<RootLogin | undefined> {
+  const texts = new Map<string, string>();
+  for (const [path, place] of places) if (place[side] !== undefined) texts.set(path, await textOf(place));
+  return rootLoginOf(texts);
+}
+
+function farmKeysNotice(obstacle: string): Notice {
+  return {
+    message: `sshd refuses the keys in /${farmKeysPath}, because ${obstacle}`,
+    hint:
+      `correct that on the node, where sshd must read /${farmKeysSetting}; ` +
+      `after the next change of farm.yaml, the keys are also in /${homeKeysPath}`,
+  };
+}
+
+function homeNotice(obstacle: string): Notice {
+  return {
+    message: `sshd refuses any key in /${homeKeysPath}, because ${obstacle}`,
+    hint: `on the node, give it to root with chown, and close it with chmod go-w; ${checkedAgain}`,
+  };
+}
+
+/** Settings of the image and the overlays are the administrator's choice for all nodes, and need no notice. */
+function settingNotices(login: RootLogin, ofBase: RootLogin | undefined): readonly (Notice | false)[] {
+  const { refusal, keyFiles, keyFilesWithoutFarm } = login;
+  const isOverridden =
+    namesFarmKeys(keyFiles) &&
+    !isDeepStrictEqual(keyFilesWithoutFarm, ofBase?.keyFilesWithoutFarm) &&
+    !isDeepStrictEqual([...keyFilesWithoutFarm, `/${farmKeysPath}`], keyFiles);
+  return [
+    refusal !== undefined &&
+      refusal !== ofBase?.refusal && {
+        message: `sshd refuses root's keys, because the node's own configuration has ${refusal}`,
+        hint: 'correct it on the node, or discard it with: farm private revert NODE /etc/ssh',
+      },
+    isOverridden && {
+      message: `the node's own AuthorizedKeysFile does not apply to root, for whom /${farmKeysSetting} sets it`,
+      hint: "move that setting to the overlay, where it applies to root too: farm overlay edit '/etc/ssh/sshd_config.d/keys.conf$$HOST=NODE$$'",
+    },
+  ];
+}
+
+/** Finds the farm's keys, present or former, that somebody has also put into a file of the node. */
+async function ownKeyNotices(files: NodeFiles, formerLines: ReadonlySet<string>): Promise<readonly Notice[]> {
+  const current = trimmedLines(await files.baseText(files.at(farmKeysPath)));
+  const currentKeys = new Set(current.flatMap(keysIn));
+  const formerKeys = new Set([...formerLines].flatMap(keysIn));
+  const notices: Notice[] = [];
+  for (const place of nodeKeyPaths.map((path) => files.at(path)).filter((each) => !isUntouched(each))) {
+    const given = new Set([...current, ...trimmedLines(await files.baseText(place))]);
+    const own = trimmedLines(await files.seenText(place)).filter((line) => !given.has(line));
+    if (own.flatMap(keysIn).some((key) => formerKeys.has(key) && !currentKeys.has(key)))
+      notices.push({
+        message: `a key that was revoked still opens root, because it is in the node's own /${place.path}`,
+        hint: `delete it there; to give it to this node, use: ${overlayHint}`,
+      });
+    if (own.some((line) => hasOptions(line) && keysIn(line).some((key) => currentKeys.has(key))))
+      notices.push({
+        message: `the options of a key in the node's own /${place.path} do not limit it, because farm gives that key too`,
+        hint: `delete that line, and limit the key with: ${overlayHint}`,
+      });
+  }
+  return notices;
+}
+
+/** A line without options has the key as its second word. */
+function hasOptions(line: string): boolean {
+  return !/^\S+\s+AAAA/.test(line);
+}
+
+const unconfirmedNotice: Notice = {
+  message: `root's keys in /${unconfirmedPath} are disabled, because farm cannot tell whether they were revoked`,
+  hint: `on the node, move the keys that you still want to /${homeKeysPath}, and delete that file`,
+};
