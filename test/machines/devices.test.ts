@@ -42,12 +42,14 @@ const files = {
 let lab: Lab;
 let disks: readonly string[];
 let digests: string;
+let keyFile: string;
 
 const n1 = (line: string): Promise<string> => onConsole(lab, 'n1', line, 500);
 const digestsOfOtherDisks = (): string => execFileSync('sha256sum', disks.slice(1), { encoding: 'utf8' });
 
 beforeAll(async () => {
   const directory = makeFarm('devices-test');
+  keyFile = join(directory, 'state/ssh-key');
   farm(directory, 'add-node', nic(0));
   const config = parseDocument(readFileSync(join(directory, 'farm.yaml'), 'utf8'));
   for (const [key, value] of Object.entries(settings)) config.setIn(['profiles', 'default', key], value);
@@ -142,6 +144,24 @@ itInLongForm('a network mount that fails is tried again, though no target has fa
   await n1('systemctl stop data.mount; mount --bind /bin/false /usr/sbin/mount.nfs; systemctl start data.mount; true');
   expect(await n1('systemctl is-active data.mount; umount -i -l /usr/sbin/mount.nfs')).toBe('failed');
   expect(await n1('for i in $(seq 60); do test -e /data/hello || sleep 1; done; cat /data/hello')).toBe('hello');
+});
+
+test("root logs in by farm's own file of keys, whoever owns /root", async () => {
+  await n1('chown 1000 /root');
+  const options = [
+    '-F',
+    'none',
+    '-o',
+    'BatchMode=yes',
+    '-o',
+    'StrictHostKeyChecking=no',
+    '-o',
+    'UserKnownHostsFile=/dev/null',
+  ];
+  const count = 'grep -c ^ssh- .ssh/authorized_keys /etc/ssh/farm_authorized_keys';
+  const found = await lab.exec('ssh', [...options, '-i', keyFile, 'root@10.11.0.11', count]);
+  await n1('chown 0 /root');
+  expect(String(found).trim().split('\n')).toEqual(['.ssh/authorized_keys:0', '/etc/ssh/farm_authorized_keys:1']);
 });
 
 test('the root survives a restart of systemd-networkd, and the loss of its first cable', async () => {
