@@ -9,6 +9,8 @@ import { overlayDirectory } from '../../farm/config/directory.ts';
 import { type Node, tagClient } from '../../farm/config/farm.ts';
 import { withAccounts } from '../../farm/config/users/server-account-files.ts';
 import { readKey } from '../../farm/edit/key-file.ts';
+import { anyNodeNeedsHomeKeys } from '../../farm/managed/key-readers.ts';
+import { placeRootKeys } from '../../farm/managed/root-keys.ts';
 import { isOwnFile } from '../../farm/published/farm-overlay.ts';
 import { hostKeys } from '../../farm/published/host-keys.ts';
 import {
@@ -92,10 +94,13 @@ function nodeRenderer(
           sources.filter((source) => isOwnFile(directory, source) === isOwn),
           context,
         );
-      return filesOfClient(
-        sortedFiles(combineOverlays(farm, render(false), render(true)).files),
-        tagClient(farm, node),
+      const { files } = combineOverlays(farm, render(false), render(true));
+      placeRootKeys(
+        files,
+        (file) => isOwnFile(directory, file),
+        () => anyNodeNeedsHomeKeys(directory, farm),
       );
+      return filesOfClient(sortedFiles(files), tagClient(farm, node));
     },
   };
 }

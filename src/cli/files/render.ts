@@ -2,6 +2,7 @@
 
 import { Command } from 'commander';
 import { tagClient } from '../../farm/config/farm.ts';
+import { withHomeKeys } from '../../farm/managed/root-keys.ts';
 import { withCommonOwners } from '../../farm/published/file-owners.ts';
 import { LiveFarm } from '../../farm/published/live.ts';
 import { writeRendered } from '../../farm/published/rendered-directory.ts';
@@ -39,7 +40,8 @@ export function renderCommand(): Command {
       // Alone, such a part would replace the image's file.
       const whole = overlay.filter(({ isPrepended }) => isPrepended !== true);
       const files = overlayForUnfs3(
-        withCommonOwners(whole, { directory: farm.directory, nodes }),
+        // Nothing tells which SSH server the other server's root has.
+        withCommonOwners(withHomeKeys(whole), { directory: farm.directory, nodes }),
         nodes.map((node) => tagClient(farm, node)),
       );
       if (out !== undefined) writeRendered(out, files);

@@ -3,7 +3,7 @@ import { posix } from 'node:path';
 import type { RootView } from '../../image/fitting/root-view.ts';
 import { hasProgram } from '../../image/fitting/traits.ts';
 import type { OverlayFile } from '../../tree/graft.ts';
-import { farmKeysPath, farmKeysSetting, homeKeysPath, withText } from '../managed/root-keys.ts';
+import { farmKeysPath, farmKeysSetting, withHomeKeys, withText } from '../managed/root-keys.ts';
 import {
   farmKeysObstacle,
   type RootLogin,
@@ -25,12 +25,9 @@ export function adaptRootKeys(files: Files, root: RootView, isOwn: (file: Overla
   const isRead =
     !needsHomeKeys(root) &&
     [...logins.values()].every((login) => login === undefined || !farmKeysObstacle(login, (path) => above(root, path)));
-  const keys = files.find(({ path }) => path === farmKeysPath);
   const paths = new Set(files.map(({ path }) => path));
-  return files.flatMap((file) => {
+  return (isRead ? files : withHomeKeys(files)).flatMap((file) => {
     if (isOwn(file)) return [file];
-    if (file.path === homeKeysPath && !isRead && keys !== undefined)
-      return [{ ...file, body: keys.body, size: keys.size }];
     if (file.path !== farmKeysSetting && !sshdMainFiles.includes(file.path)) return [file];
     const plain = withKeyFiles(file, logins.get(''));
     if (file.path !== farmKeysSetting) return [plain];

@@ -41,6 +41,16 @@ export function placeRootKeys(
   }
 }
 
+/** Puts the keys back into the built-in authorized_keys, for an SSH server that may not read farm's file. */
+export function withHomeKeys(files: readonly OverlayFile[]): readonly OverlayFile[] {
+  const keys = files.find(({ path }) => path === farmKeysPath);
+  return files.map((file) => {
+    const { path, body } = file;
+    const lacksKeys = path === homeKeysPath && body.kind === 'bytes' && body.bytes.toString() === homeWithoutKeys;
+    return lacksKeys && keys !== undefined ? { ...file, body: keys.body, size: keys.size } : file;
+  });
+}
+
 /** A key is known by its base64 text, whatever options and comment it has (sshd(8), AUTHORIZED_KEYS FILE FORMAT). */
 export function keysIn(line: string): readonly string[] {
   return /^\s*#/.test(line) ? [] : (line.match(/AAAA[A-Za-z0-9+/]{20,}/g) ?? []);
