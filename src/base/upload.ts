@@ -130,7 +130,12 @@ class Upload implements UploadFile {
     const path = `${directory}/${name}`;
     try {
       await handle.datasync();
+      const written = await handle.stat();
       await handle.close();
+      // A disk that was mounted meanwhile may have a copy of the partial file.
+      const found = await stat(this.tempPath);
+      if (found.dev !== written.dev || found.ino !== written.ino)
+        throw Object.assign(new Error(`${directory} was replaced during the upload`), { code: 'ESTALE' });
       if (replace) await rename(this.tempPath, path);
       else await link(this.tempPath, path); // link(2) refuses to replace a file, unlike rename(2)
       usage.whole.set(name, this.size);

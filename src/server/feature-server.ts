@@ -7,6 +7,7 @@ import type { Service } from '../base/service.ts';
 import type { HttpResponse } from '../boot/http/responses.ts';
 import type { HttpRequest } from '../boot/http/server.ts';
 import type { Node } from '../farm/config/farm.ts';
+import type { Obstacle } from '../farm/disks/obstacle.ts';
 import type { AddressFollower } from '../farm/machines/address-follower.ts';
 import type { BootTracker } from '../farm/machines/boot-tracker.ts';
 import type { FarmStatus } from '../farm/machines/status.ts';
@@ -83,6 +84,8 @@ export interface FeatureService {
    * server that stops aborts `signal`, and waits for the current turn.
    */
   afterHomes?(signal: AbortSignal): Promise<{ readonly hasMore: boolean }>;
+  /** Returns what keeps nodes or users from working now. It must not wait for a disk. */
+  obstacles?(): readonly Obstacle[];
   /** Adds to the server's status. */
   describe?(status: FarmStatus): FarmStatus;
   /** The running part of the feature's trust policy. It replaces the open gate. */

@@ -40,6 +40,8 @@ export class HomeWatch {
   private readonly images: Images;
   private readonly features: readonly FeatureService[];
   private readonly log: Log;
+  /** Returns true while a directory is replaced under the server. A new home could then pass for the user's. */
+  private readonly isReplaced: () => boolean;
   private readonly checks: CoalescingRunner;
   /** Homes are made one at a time. */
   private readonly turns = new SerialQueue();
@@ -48,7 +50,14 @@ export class HomeWatch {
   /** Problems from the last check. */
   private logged: ReadonlySet<string> = new Set();
 
-  constructor(live: FollowedFarm, images: Images, features: readonly FeatureService[], log: Log) {
+  constructor(
+    live: FollowedFarm,
+    images: Images,
+    features: readonly FeatureService[],
+    log: Log,
+    isReplaced = () => false,
+  ) {
+    this.isReplaced = isReplaced;
     this.live = live;
     this.images = images;
     this.features = features;
@@ -70,6 +79,7 @@ export class HomeWatch {
     return this.turns.run(async () => {
       const { directory, published } = this.live;
       if (this.closing.signal.aborted) return 'the server is stopping';
+      if (this.isReplaced()) return 'a directory of the farm was replaced while the server ran';
       requireOwnDisks(directory, [sharedDirectory('', join(home.shared, home.within))]);
       const image = this.images.current(home.profile.image);
       if (image === undefined) return `image ${home.profile.image} is not built`;
@@ -82,6 +92,10 @@ export class HomeWatch {
 
   private async check(): Promise<void> {
     clearTimeout(this.timer);
+    if (this.isReplaced()) {
+      this.timer = setTimeout(() => this.checks.schedule(), pollIntervalMs).unref();
+      return;
+    }
     const { directory, published } = this.live;
     const missing = missingDisks(directory, servedParts(published.farm));
     rememberDisks(directory, servedParts(published.farm));

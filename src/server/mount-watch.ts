@@ -1,4 +1,4 @@
-// Logs a disk that is unmounted under the server, whose open trees stay on it even if it is mounted again.
+// Logs a disk that is unmounted under the server.
 import { join } from 'node:path';
 import { errorMessage } from '../base/errors.ts';
 import { examined, mountTable, truePath } from '../base/files/mounts.ts';
@@ -9,7 +9,7 @@ import { servedParts } from '../farm/disks/missing.ts';
 import type { LiveFarm } from '../farm/published/live.ts';
 
 const pollIntervalMs = 2000;
-const hint = 'mount it again, then restart the server: until then, nodes that were using it may get errors';
+const hint = 'mount it again; farm status then says if you must also restart the server';
 
 export function watchMounts(live: LiveFarm, log: Log): Service {
   const findPlaces = (): readonly string[] =>

@@ -2,6 +2,7 @@
 
 import { Socket } from 'node:net';
 import { deserialize } from 'node:v8';
+import { ipv4Number } from '../base/addresses.ts';
 import { systemClock } from '../base/clock.ts';
 import { diskReports } from '../base/disk/disk-queue.ts';
 import { errorMessage } from '../base/errors.ts';
@@ -17,6 +18,7 @@ import type { FollowedFarm, Published } from '../farm/published/live.ts';
 import { unpackingList } from '../farm/published/packed-list.ts';
 import { handleKey } from '../farm/roots/handle-key.ts';
 import { fenceObstacles, openFarmLocks, withLeases } from '../farm/roots/locks.ts';
+import { PrivatePlaces } from '../farm/roots/private-places.ts';
 import { NodeViews } from '../farm/roots/views.ts';
 import * as features from '../features/index.ts';
 import { CompletedCalls } from '../protocols/nfs/completed-calls.ts';
@@ -73,6 +75,7 @@ interface Running {
   readonly farm: ReceivedFarm;
   readonly images: Images;
   readonly views: NodeViews;
+  readonly places: PrivatePlaces;
   /** The lock service; undefined in all processes but one. */
   readonly locks: Locks | undefined;
   readonly lockServers: LockServer[];
@@ -103,7 +106,13 @@ async function start({
     others: rings.filter((path) => path !== ring),
   });
   const locks = index === sharedProcess ? openFarmLocks(farm, Buffer.from(key), views, log) : undefined;
-  const exports = locks === undefined ? views : withLeases(views, locks);
+  const serves = (name: string): boolean => {
+    const address = farm.published.byName.get(name)?.address;
+    return (address === undefined ? sharedProcess : ipv4Number(address) % relays.length) === index;
+  };
+  const restart = () => void handleMessage({ kind: 'close' }, undefined).catch(exitWithError);
+  const places = new PrivatePlaces({ live: farm, views, serves, restart, log });
+  const exports = locks === undefined ? places.guarded() : withLeases(places.guarded(), locks);
   const buffers = openTransferBuffers();
   const programs = nfsPrograms({ exports, key: handleKey(Buffer.from(key)), doneCalls, buffers, log, observe });
   const others = relays.map((path) => new Relay(path));
@@ -127,28 +136,33 @@ async function start({
   const lockServers: LockServer[] = [];
   const stopReports = reportObstacles(
     directory,
-    () => [...views.obstacles(), ...(locks === undefined ? [] : fenceObstacles(farm, locks))],
+    () => [...places.obstacles(), ...views.obstacles(), ...(locks === undefined ? [] : fenceObstacles(farm, locks))],
     (obstacles) => sendToParent({ kind: 'obstacles', obstacles }),
     log,
   );
   const close = async () => {
     stopReports();
+    places.stop();
     await Promise.all([acceptor.close(), ...lockServers.map((server) => server.close())]);
     await locks?.close();
     relay.refuse();
     for (const other of others) other.close();
-    await views.close();
+    // Private trees have synced all that they have confirmed, and closing them would write into the new directory.
+    await (places.isReplaced ? views.shared.close() : views.close());
     await doneCalls.close();
     // The socket tells the next server that this process may still write, so it closes last.
     relay.close();
   };
-  return { farm, images, views, locks, lockServers, acceptor, close };
+  return { farm, images, views, places, locks, lockServers, acceptor, close };
 }
 
 async function handleRequest(
   question: NfsWorkerRequest,
-  { views, locks, lockServers }: Running,
+  { views, places, locks, lockServers }: Running,
 ): Promise<NfsWorkerAnswer> {
+  if (question.kind === 'change') places.refuseIfReplaced(question.request.node);
+  if (question.kind === 'wipe') places.refuseIfReplaced(question.node);
+  if (question.kind === 'hold') places.refuseIfReplaced();
   if (question.kind === 'change') return views.changeTree(question.request);
   if (question.kind === 'wipe') {
     await views.wipe(question.node);

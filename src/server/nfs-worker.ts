@@ -102,7 +102,7 @@ export class NfsWorker {
       });
       child.on('error', () => {}); // the process ended before a message reached it; 'exit' follows
       child.on('exit', (code, signal) => {
-        this.exited(signal ?? `status ${code}`);
+        this.exited(signal ?? `status ${code}`, code === 0);
         reject(
           new FarmError(
             'nfs.process',
@@ -123,7 +123,7 @@ export class NfsWorker {
       );
   }
 
-  private exited(how: string): void {
+  private exited(how: string, hasFinished: boolean): void {
     const wasReady = this.ready;
     this.ready = false;
     this.child = undefined;
@@ -133,11 +133,13 @@ export class NfsWorker {
     for (const settle of this.pendingRequests.values())
       settle({ answer: undefined, error: 'the NFS process ended before it answered' });
     if (this.closing || !wasReady) return;
-    this.log('error', 'nfs.process-ended', {
-      process: this.index,
-      how,
-      remedy: 'no action is needed: farm restarts the process, and the nodes reconnect',
-    });
+    // A process that ends without an error has asked for its restart, and logged why.
+    if (!hasFinished)
+      this.log('error', 'nfs.process-ended', {
+        process: this.index,
+        how,
+        remedy: 'no action is needed: farm restarts the process, and the nodes reconnect',
+      });
     void this.restart();
   }
 

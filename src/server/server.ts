@@ -10,6 +10,7 @@ import { announceAddresses, watchAddresses, withAddressHint } from './address-wa
 import { prepareLeases, startDhcp } from './dhcp-service.ts';
 import { watchDisks } from './disk-watch.ts';
 import { watchMounts } from './mount-watch.ts';
+import { StateWatch } from './obstacles/state-watch.ts';
 import { directNetworks, type Starter, startBehindProxy, starters, startLocalPage } from './services.ts';
 import { Wiring, type WiringOptions } from './wiring.ts';
 
@@ -64,7 +65,8 @@ async function startServices(wiring: Wiring, options: FarmServerOptions, { core,
  */
 export async function startFarmServer(options: FarmServerOptions): Promise<Service> {
   let wiring: Wiring | undefined;
-  const control = await openControlSocket(options, async (request) => wiring?.context.routes(request));
+  const routes: HttpRoutes = async (request) => wiring?.context.routes(request);
+  const control = await openControlSocket(options, routes);
   const running: Running = { core: [control], ofFeatures: [] };
   const close = async (): Promise<void> => {
     await closeAll(running.ofFeatures);
@@ -73,7 +75,14 @@ export async function startFarmServer(options: FarmServerOptions): Promise<Servi
     await wiring?.close();
   };
   try {
-    wiring = new Wiring(options);
+    const { directory, log, clock } = options;
+    const stateWatch = new StateWatch(
+      directory,
+      (socketPath) => startHttpServer({ socketPath, routes, log, clock }),
+      log,
+    );
+    running.core.push(stateWatch);
+    wiring = new Wiring(options, () => stateWatch.obstacles);
     await startServices(wiring, options, running);
   } catch (error) {
     await close();

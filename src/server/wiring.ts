@@ -2,6 +2,7 @@
 import { ChunkCache } from '../boot/http/chunk-cache.ts';
 import { SendScheduler } from '../boot/http/send-scheduler.ts';
 import { isLoaderFile } from '../boot/loader-choice.ts';
+import type { Obstacle } from '../farm/disks/obstacle.ts';
 import { withNextImages } from '../farm/images/outdated-nodes.ts';
 import { FirmwareBoots } from '../farm/machines/firmware-boots.ts';
 import type { FarmStatus } from '../farm/machines/status.ts';
@@ -50,7 +51,7 @@ export class Wiring {
   private readonly trackDhcpReply: ReturnType<typeof trackDhcpReplies>;
 
   /** Throws as `ServerState`. */
-  constructor(given: WiringOptions) {
+  constructor(given: WiringOptions, stateObstacles: () => readonly Obstacle[] = () => []) {
     this.bootEvents = new BootEventRecorder(given.directory, given.log, given.clock);
     const options = { ...given, log: this.bootEvents.tee };
     const { only, log, clock } = options;
@@ -73,7 +74,12 @@ export class Wiring {
       clock,
     });
     this.nodeServices = nodeServices;
-    this.obstacles = new ServerObstacles(live, () => nodeServices.obstacles, log);
+    const obstacles = (): readonly Obstacle[] => [
+      ...stateObstacles(),
+      ...nodeServices.obstacles,
+      ...this.features.flatMap((feature) => feature.obstacles?.() ?? []),
+    ];
+    this.obstacles = new ServerObstacles(live, obstacles, log);
     const passwords = new NodePasswords({ live, store: storeInFarm(live), clock, log });
     const server: ServerContext = {
       options: options.options,
@@ -90,7 +96,8 @@ export class Wiring {
     };
     this.features = options.features.flatMap((feature) => feature.open?.(server) ?? []);
     this.gate = this.features.find(({ gate }) => gate !== undefined)?.gate ?? openGate(nodeServices);
-    this.homeWatch = new HomeWatch(live, images, this.features, log);
+    const isReplaced = () => obstacles().some(({ replaced }) => replaced !== undefined);
+    this.homeWatch = new HomeWatch(live, images, this.features, log, isReplaced);
     this.page = options.openPage({
       live,
       status: () => this.status('anonymous'),

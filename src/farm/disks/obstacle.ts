@@ -10,6 +10,8 @@ export interface Obstacle extends ObstacleText {
   readonly check: 'locks' | 'quota' | 'disks' | "nodes' files";
   /** The node's name is put before the message. Nodes with the same text are listed together. */
   readonly node?: string | undefined;
+  /** The directory that was replaced under the server. Nothing may be created in the new one yet. */
+  readonly replaced?: string | undefined;
   /** Replaces a text that names a user, for readers who have not logged in. */
   readonly anonymous?: ObstacleText | undefined;
 }

@@ -81,6 +81,8 @@ export class NodeViews implements NfsExports {
   private readonly work = new TreeTaskQueue();
   private readonly replays = new ReplayQueue();
   readonly shared: SharedTrees;
+  /** Returns a promise while the directory of the private trees is replaced, which holds up background work. */
+  untilInPlace: () => Promise<void> | undefined = () => undefined;
 
   /** Missing image versions that were logged already, by node. */
   private readonly gone = new Map<string, ImageVersion>();
@@ -212,7 +214,13 @@ export class NodeViews implements NfsExports {
     const shared = mountable(node.profile, this.live.published.farm).find((each) => each.owner === owner);
     if (shared === undefined) return undefined;
     const { path, access } = shared;
-    return { tree: this.sharedTree(node, shared), access, checkCaller: this.callerChecks?.of(node.name, path, access) };
+    const tree = this.sharedTree(node, shared);
+    const checkCaller = this.callerChecks?.of(node.name, path, access);
+    return { tree, access, checkCaller, requireInPlace: this.shared.placeCheck(path) };
+  }
+
+  openTree(name: string): Tree | undefined {
+    return this.open.get(name)?.tree;
   }
 
   obstacles(): readonly Obstacle[] {
@@ -360,7 +368,8 @@ export class NodeViews implements NfsExports {
   }
 
   private enqueue(name: string, work: () => Promise<void>): void {
-    this.work.run(name, work).catch((error: unknown) => this.logError(error));
+    const run = () => this.work.run(name, work);
+    (this.untilInPlace()?.then(run) ?? run()).catch((error: unknown) => this.logError(error));
   }
 
   private logError(error: unknown): void {

@@ -7,6 +7,10 @@ import type { Service } from '../../base/service.ts';
 import { sharedDirectory } from '../../farm/config/directory.ts';
 import { type Farm, nfsdPaths } from '../../farm/config/farm.ts';
 import { trustOf } from '../../farm/config/trust.ts';
+import type { Obstacle } from '../../farm/disks/obstacle.ts';
+import { HeldDirectory } from '../../farm/disks/replaced/held-directory.ts';
+import { RepeatedLook } from '../../farm/disks/replaced/repeated-look.ts';
+import { copyCommand, ReplacementLog } from '../../farm/disks/replaced/replacement-text.ts';
 import { Images } from '../../farm/images/images.ts';
 import { CoalescingRunner } from '../../farm/published/coalescing-runner.ts';
 import type { FollowedFarm } from '../../farm/published/live.ts';
@@ -62,13 +66,30 @@ export class Planner implements Service {
   /** The errors of the last update, which are logged only once. */
   private errors: readonly string[] = [];
   /** Paths that have passed the checks. nfsd stays on their disks, whatever happens to the mount points. */
-  private readonly ready = new Set<string>();
+  private readonly ready = new Map<string, HeldDirectory>();
+  private readonly looks: RepeatedLook;
+  private readonly replacements: ReplacementLog;
   private timer: NodeJS.Timeout | undefined;
   private isClosed = false;
 
   constructor(live: FollowedFarm, log: Log) {
     this.live = live;
     this.log = log;
+    this.replacements = new ReplacementLog(log);
+    this.looks = new RepeatedLook(() => this.look(), log);
+  }
+
+  get obstacles(): readonly Obstacle[] {
+    return [...this.ready].flatMap(([path, directory]) => withdrawalObstacles(path, directory));
+  }
+
+  /** nfsd would go on writing into a directory that was replaced, so its export is withdrawn meanwhile. */
+  private async look(): Promise<void> {
+    for (const [path, directory] of this.ready) {
+      const wasInPlace = directory.replacement === undefined;
+      if ((await directory.isInPlace()) !== wasInPlace) this.updates.schedule();
+      this.replacements.update(directory, withdrawalObstacles(path, directory));
+    }
   }
 
   /** Call this only when no NFS process of an earlier server is left. */
@@ -78,10 +99,12 @@ export class Planner implements Service {
     return this.updates.done;
   }
 
-  close(): Promise<void> {
+  async close(): Promise<void> {
     this.isClosed = true;
     clearTimeout(this.timer);
-    return this.updates.done;
+    this.looks.stop();
+    await this.updates.done;
+    await Promise.all([...this.ready.values()].map((directory) => directory.close()));
   }
 
   private async update(): Promise<void> {
@@ -96,11 +119,16 @@ export class Planner implements Service {
       errors.push(error);
     };
     const paths: Plan['paths'][number][] = [];
-    for (const path of this.ready) if (!nfsdPaths(farm).includes(path)) this.ready.delete(path);
+    for (const [path, directory] of this.ready) {
+      if (nfsdPaths(farm).includes(path)) continue;
+      this.ready.delete(path);
+      await directory.close().catch(report);
+    }
     for (const path of nfsdPaths(farm)) {
       if (!this.ready.has(path)) await this.prepare(farm, path).catch(report);
+      const directory = this.ready.get(path);
       // A running server may still be sealed, although farm.yaml is not.
-      const isServed = this.ready.has(path) && trustOf(farm).trustsAddresses;
+      const isServed = directory !== undefined && directory.replacement === undefined && trustOf(farm).trustsAddresses;
       paths.push({ path, clients: isServed ? clientsOf(farm, path) : [] });
     }
     const direct = farm.networks.filter(({ link }) => link.kind === 'direct');
@@ -128,8 +156,20 @@ export class Planner implements Service {
       if (leftOut !== undefined)
         this.log('info', 'shared.made', { path, directory: place, image, ...(leftOut.length > 0 && { leftOut }) });
     }
-    this.ready.add(path);
+    this.ready.set(path, new HeldDirectory(place));
   }
+}
+
+function withdrawalObstacles(path: string, directory: HeldDirectory): readonly Obstacle[] {
+  if (directory.replacement === undefined) return [];
+  return [
+    {
+      check: 'disks',
+      replaced: directory.path,
+      message: `${sharedDirectory('', path)} was replaced or unmounted while the server ran; nfsd does not serve it until you restart the server`,
+      hint: `undo the mount, unmount or move, and nfsd goes on by itself. To use the new directory, restart the server and the nodes, but first copy what they have saved since it was made, which is in ${directory.ownPath} until the server ends: ${copyCommand(directory)}`,
+    },
+  ];
 }
 
 function clientsOf({ nodes }: Farm, path: string): Plan['paths'][number]['clients'] {

@@ -23,6 +23,7 @@ export const server: FeatureServer = {
   open({ live, only, log, clock }) {
     if (!only.includes('nfs')) return {};
     let switched: Switch = { paths: [], at: 0 };
+    let planner: Planner | undefined;
     const lacksUnit = () => nfsdPaths(live.published.farm).length > 0 && !isInstalledFor(live.directory);
     return {
       async prepare() {
@@ -30,10 +31,11 @@ export const server: FeatureServer = {
       },
       async start() {
         if (lacksUnit()) log('error', 'nfsd.failed', { error: uninstalled.reason, hint: uninstalled.hint });
-        const planner = new Planner(live, log);
+        planner = new Planner(live, log);
         await planner.start();
         return planner;
       },
+      obstacles: () => planner?.obstacles ?? [],
       describe: (status) =>
         withOldMounts(lacksUnit() ? withMissingUnit(status) : status, live.published.farm, switched),
     };

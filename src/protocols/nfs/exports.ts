@@ -1,6 +1,6 @@
 // Callbacks through which the NFS server resolves mount paths and file handles to trees.
 import type { Ipv4 } from '../../base/addresses.ts';
-import type { Attributes, Name, ObjectId, Tree } from '../../tree/tree.ts';
+import type { Attributes, Eventually, Name, ObjectId, Tree } from '../../tree/tree.ts';
 import type { Caller } from '../rpc/program.ts';
 import type { Access, User } from './access.ts';
 import type { HandleFields } from './handles.ts';
@@ -14,6 +14,11 @@ export interface ServedTree {
   readonly access: Access;
   /** Limits the identities that the client may claim. Attributes can always be read. */
   readonly checkCaller?: CallerCheck | undefined;
+  /**
+   * Throws `TreeError` if a change of the object would go to a directory that is hidden or was replaced. It is called
+   * before the change, when it must not return a promise, and again before the reply.
+   */
+  readonly requireInPlace?: ((id: ObjectId, moment: 'before' | 'after') => Eventually<void>) | undefined;
   /** An fsid shared by several views; see `Fsid`. */
   readonly joined?: number;
   /** Returns the view mounted on a directory entry. LOOKUP crosses into its root. */

@@ -22,6 +22,7 @@ export function openForWrite(request: Request, handle: Buffer): OpenObject {
   refuseUnless(isFenced !== true, 'IO');
   deferIfStalled(request, object, 'change');
   request.locks.take(fsid, id, 'exclusive');
+  object.requireInPlace?.(id, 'before');
   return object;
 }
 
@@ -77,6 +78,8 @@ export async function unlockAndSync(
     locks.release();
     return synced;
   });
+  // A disk may have been mounted over the object meanwhile.
+  await object.requireInPlace?.(object.id, 'after');
 }
 
 /** Returns an object's wcc_data: its attributes before the change and now. */

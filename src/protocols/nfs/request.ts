@@ -64,6 +64,7 @@ export interface OpenObject {
   readonly user: User;
   readonly readOnly: boolean;
   readonly mountedOn: ServedTree['mountedOn'] | undefined;
+  readonly requireInPlace: ServedTree['requireInPlace'];
 }
 
 /**
@@ -77,16 +78,17 @@ export function openObject(request: Request, handle: Buffer, use: 'attributes' |
   const { client, port, credential } = request.caller;
   const served = request.state.exports.view(owner, generation, client);
   if (served === undefined || !isCurrentHandle(fields, served.tree)) throw new Refusal('STALE');
-  const { tree: common, access, joined, mountedOn, checkCaller } = served;
+  const { tree: common, access, joined, mountedOn, checkCaller, requireInPlace } = served;
   refuseUnless(acceptsSourcePort(access, port), 'PERM');
   const claimed = squashCredential(credential, access);
   const user = checkCaller === undefined ? claimed : checkCaller(claimed, common.attributes(object));
   refuseUnless(user !== undefined || use === 'attributes');
   const { uid, gid, gids } = user ?? nobody;
   const tree = common.forUser?.({ uid, gids: [gid, ...gids] }) ?? common;
+  const { readOnly } = access;
   const fsid = { owner, generation, joined };
   const attributes = tree.attributes(object);
-  return { tree, id: object, fsid, attributes, user: user ?? nobody, readOnly: access.readOnly, mountedOn };
+  return { tree, id: object, fsid, attributes, user: user ?? nobody, readOnly, mountedOn, requireInPlace };
 }
 
 /**

@@ -24,7 +24,7 @@ import {
 import type { DiskAcls } from './acl/disk-acls.ts';
 import { type DescriptorCache, fdPath, lstatAt, O_PATH, openPathAt, staleError, statOf } from './descriptors.ts';
 import { DirtyObjects } from './dirty-objects.ts';
-import type { DiskJobs } from './disk-jobs.ts';
+import type { DiskJobs, Storage } from './disk-jobs.ts';
 import { type EntryBatch, entryBatch } from './entry-batch.ts';
 import { allEntries, EntryStats, itself } from './entry-stats.ts';
 import { ListingCache } from './listing.ts';
@@ -166,6 +166,26 @@ export class DiskReader {
       const { directory, place, stat } = this.find(this.numbers.get(id));
       return { path: `${readlinkSync(fdPath(directory), 'latin1')}/${place.name}`, device: stat.dev, inode: stat.ino };
     });
+  }
+
+  /** Returns where an object was last seen, as a byte string relative to the root. It asks no disk. */
+  recordedPath(id: ObjectId): string {
+    const object = this.numbers.known(id);
+    const name = object?.places[0]?.name;
+    return object === undefined || name === undefined ? '' : [...this.locator.lastSeen(object), name].join('/');
+  }
+
+  isObject(id: ObjectId, stat: BigIntStats | undefined): boolean {
+    const object = this.numbers.known(id);
+    return object !== undefined && stat !== undefined && this.locator.is(object, stat);
+  }
+
+  hasId(identity: Identity): boolean {
+    return this.numbers.find(identity) !== undefined;
+  }
+
+  get storage(): Storage {
+    return this.jobs.storage;
   }
 
   private isMounted(directory: ObjectId, name: Name): boolean {

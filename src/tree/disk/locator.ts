@@ -296,7 +296,7 @@ export class Locator {
   }
 
   /** Returns as much as is known of the path of the directory where the object was last seen. */
-  private lastSeen(object: KnownObject): Components {
+  lastSeen(object: KnownObject): Components {
     const path: Name[] = [];
     for (let at = object.places[0]?.parent; at !== undefined && at !== rootId && path.length < maxDepth; ) {
       const place: EntryLocation | undefined = this.numbers.known(at)?.places[0];

@@ -12,11 +12,13 @@ import type { Identity } from './object.ts';
 const restoreIdGap = 1 << 24;
 const lastId: ObjectId = 0xffff_ffff;
 
+type Identities = Pick<ReadonlyMap<Identity, Identity>, 'get'>;
+
 /**
  * Rewrites the id journal in `state` (`DiskTreeOptions.state`). `identities` maps old to new; unlisted objects are
  * dropped.
  */
-export async function renumber(state: string, identities: ReadonlyMap<Identity, Identity>): Promise<void> {
+export async function renumber(state: string, identities: Identities): Promise<void> {
   const path = join(state, 'ids');
   const journal = openCheckedJournal(path, readEntry, () => {});
   try {
@@ -26,7 +28,7 @@ export async function renumber(state: string, identities: ReadonlyMap<Identity, 
   }
 }
 
-function* renumbered(entries: Iterable<Entry>, identities: ReadonlyMap<Identity, Identity>): Iterable<Entry> {
+function* renumbered(entries: Iterable<Entry>, identities: Identities): Iterable<Entry> {
   let next: ObjectId = 0;
   for (const entry of entries) {
     if ('object' in entry) {

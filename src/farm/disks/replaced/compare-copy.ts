@@ -1,0 +1,72 @@
+// Finds out whether a directory has everything that the one it replaces has, by the attributes that rsync compares.
+import type { BigIntStats } from 'node:fs';
+import { lstat, readdir, readlink } from 'node:fs/promises';
+import { systemCode } from '../../../base/errors.ts';
+
+export interface Comparison {
+  readonly original: string;
+  readonly copy: string;
+  /** The original's device. File systems that are mounted inside it are left out. */
+  readonly device: bigint;
+  /** Selects the names at the top. */
+  readonly includes?: ((name: string) => boolean) | undefined;
+  /** Receives each object with its counterpart. */
+  readonly onMatch?: ((original: BigIntStats, copy: BigIntStats) => void) | undefined;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Returns the first path that the copy lacks, has in another version, or that cannot be read; undefined if there is none.
+ * Paths are byte strings that begin with a slash. Further files in the copy do not count.
+ */
+export async function firstDifference(comparison: Comparison): Promise<string | undefined> {
+  const directories = [''];
+  for (let directory = directories.pop(); directory !== undefined; directory = directories.pop()) {
+    const names = await orUndefined(readdir(below(comparison.original, directory), 'latin1'));
+    if (names === undefined) return directory || '/';
+    for (const name of names) {
+      if (directory === '' && (name === 'lost+found' || comparison.includes?.(name) === false)) continue;
+      const path = `${directory}/${name}`;
+      const outcome = await compareEntry(comparison, path);
+      if (outcome === 'differs' || comparison.signal.aborted) return path;
+      if (outcome === 'directory') directories.push(path);
+    }
+  }
+  return undefined;
+}
+
+/** Compares one object, but not the contents of a directory. */
+export async function compareEntry(comparison: Comparison, path: string): Promise<'differs' | 'same' | 'directory'> {
+  const [originalPath, copyPath] = [below(comparison.original, path), below(comparison.copy, path)];
+  const original = await orUndefined(lstat(originalPath, { bigint: true }));
+  if (original === undefined) return 'differs';
+  if (original.isSocket() || (original.isDirectory() && original.dev !== comparison.device)) return 'same';
+  const copy = await orUndefined(lstat(copyPath, { bigint: true }));
+  if (copy === undefined || !isSameVersion(original, copy)) return 'differs';
+  if (original.isSymbolicLink()) {
+    const targets = await Promise.all([originalPath, copyPath].map((each) => orUndefined(readlink(each, 'latin1'))));
+    if (targets[0] !== targets[1]) return 'differs';
+  }
+  comparison.onMatch?.(original, copy);
+  return original.isDirectory() ? 'directory' : 'same';
+}
+
+function isSameVersion(original: BigIntStats, copy: BigIntStats): boolean {
+  if (original.mode !== copy.mode || original.uid !== copy.uid || original.gid !== copy.gid) return false;
+  if (!original.isFile()) return true;
+  // tar keeps only seconds, and other programs only microseconds.
+  const unitNs = copy.mtimeNs % 1_000_000_000n === 0n ? 1_000_000_000n : 1000n;
+  return original.size === copy.size && original.mtimeNs / unitNs === copy.mtimeNs / unitNs;
+}
+
+function below(top: string, path: string): Buffer {
+  return Buffer.concat([Buffer.from(top), Buffer.from(path, 'latin1')]);
+}
+
+/** The caller takes a system error for a difference. */
+function orUndefined<Result>(call: Promise<Result>): Promise<Result | undefined> {
+  return call.catch((error: unknown) => {
+    if (systemCode(error) === undefined) throw error;
+    return undefined;
+  });
+}

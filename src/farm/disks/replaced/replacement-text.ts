@@ -1,0 +1,72 @@
+// Says that a directory was replaced under the server, where its files are, and what to do.
+import { relative } from 'node:path';
+import type { Log } from '../../../base/log.ts';
+import { shellWord } from '../../../base/shell.ts';
+import type { Obstacle, ObstacleText } from '../obstacle.ts';
+import type { HeldDirectory } from './held-directory.ts';
+
+/** The command copies only what is missing or newer, so it cannot undo what nodes save once the server goes on. */
+export function copyCommand({ ownPath, path }: HeldDirectory): string {
+  return `cp -aux --remove-destination ${ownPath}/. ${shellWord(path)}`;
+}
+
+/** `effect` says what nodes notice meanwhile. Returns nothing for a directory that is in place. */
+export function replacementObstacles(farm: string, directory: HeldDirectory, effect: string): readonly Obstacle[] {
+  const { replacement } = directory;
+  if (replacement === undefined) return [];
+  const name = relative(farm, directory.path);
+  const obstacle = (text: ObstacleText): Obstacle => ({ check: 'disks', replaced: directory.path, ...text });
+  if (replacement.kind === 'unexamined')
+    return [
+      obstacle({
+        message: `${name} was replaced while the server ran, which is comparing the new directory with the former one; ${effect}`,
+        hint: 'wait, and do not restart the server: it goes on by itself if the new directory has all files',
+      }),
+    ];
+  if (replacement.kind === 'failed')
+    return [
+      obstacle({
+        message: `the disk of ${name} has failed and is no longer mounted there; ${effect}`,
+        hint: `mount that disk again, and the server goes on by itself. If it cannot be mounted, or to use another disk, stop the server, mount the disk of ${shellWord(directory.path)}, and restart the server`,
+      }),
+    ];
+  const restart = 'To go on without those files, restart the server';
+  if (replacement.kind === 'absent')
+    return [
+      obstacle({
+        message: `${name} was moved, deleted or unmounted while the server ran; ${effect}`,
+        hint: `put it back, and the server goes on by itself. Until the server ends, the former directory is at ${directory.ownPath}. ${restart}`,
+      }),
+    ];
+  const text = (file: string): ObstacleText => ({
+    message: `${name} was replaced or unmounted while the server ran, and what is there now lacks ${file}, or has another version of it; ${effect}`,
+    hint: `until the server ends, all that nodes have saved is in ${directory.ownPath}. ${restart}. Otherwise undo the mount, unmount or move, or complete the copy, and the server goes on by itself: ${copyCommand(directory)}`,
+  });
+  const file = Buffer.from(replacement.path.slice(1), 'latin1').toString();
+  return [{ ...obstacle(text(file)), anonymous: text('a file') }];
+}
+
+/** Logs each change of what is known about a replaced directory once. */
+export class ReplacementLog {
+  private readonly log: Log;
+  private readonly logged = new Map<string, string>();
+
+  constructor(log: Log) {
+    this.log = log;
+  }
+
+  /** `obstacles` is empty once the directory is in place again. */
+  update({ path, replacement }: HeldDirectory, [obstacle]: readonly Obstacle[]): void {
+    if (obstacle === undefined) {
+      if (this.logged.delete(path)) this.log('info', 'disk.returned', { path });
+    } else if (this.logged.get(path) !== replacement?.kind) {
+      this.logged.set(path, replacement?.kind ?? '');
+      this.log('error', 'disk.replaced', { path, error: obstacle.message, hint: obstacle.hint });
+    }
+  }
+
+  adopted({ path }: HeldDirectory): void {
+    this.logged.delete(path);
+    this.log('warn', 'disk.adopted', { path });
+  }
+}
