@@ -20,4 +20,5 @@ it('a fence outlasts the server, and covers only writes of that user on that nod
   expect(await write('n1', 1002)).toContain('status 0');
   expect(await write('n2', 1001)).toContain('status 0');
   expect(await room.nfs('n1', 'nfs-cat URL/home/n2-1001', 1001)).toContain('nameserver');
+  expect(await room.farm('status')).toMatch(/^n1: uid 1001 is fenced, .*\n +have the user log out/m);
 });
