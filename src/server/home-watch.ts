@@ -79,7 +79,7 @@ export class HomeWatch {
     return this.turns.run(async () => {
       const { directory, published } = this.live;
       if (this.closing.signal.aborted) return 'the server is stopping';
-      if (this.isReplaced()) return 'a directory of the farm was replaced while the server ran';
+      if (this.isReplaced()) return 'a directory of the farm was replaced under the running server';
       requireOwnDisks(directory, [sharedDirectory('', join(home.shared, home.within))]);
       const image = this.images.current(home.profile.image);
       if (image === undefined) return `image ${home.profile.image} is not built`;

@@ -1,10 +1,12 @@
 // Tests uploads: limits, names and interruptions.
 import {
+  cpSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   statSync,
   symlinkSync,
@@ -179,4 +181,14 @@ it('leftovers of a crash are removed, but not files that are still being written
   await file.discard();
   await other.discard();
   expect(inside('crashed')).toEqual([]);
+});
+
+it('an upload fails if its directory is replaced by a copy that has only a part of it', async () => {
+  const file = await openUpload(at('replaced'));
+  await file.write(blocks(1));
+  renameSync(join(place, 'replaced'), join(place, 'former'));
+  cpSync(join(place, 'former'), join(place, 'replaced'), { recursive: true });
+  await file.write(blocks(1));
+  await expect(file.commit()).rejects.toThrow('was replaced during the upload');
+  expect(inside('replaced')).toEqual([]);
 });

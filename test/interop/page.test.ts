@@ -1,9 +1,11 @@
 // Tests the web UI in Chromium with a real server and simulated agents: mouse, keyboard, phone layout and escaping.
-import { readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import type { Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { privateDirectory } from '../../src/farm/config/directory.ts';
+import { storeNotices } from '../../src/farm/managed/notices.ts';
 import { dragTo, expectNotice, openBrowser, type PageBrowser, press, tile } from '../support/browser.ts';
 import { farm, top } from '../support/farm-under-test.ts';
 import { makeImage } from '../support/made-image.ts';
@@ -61,6 +63,16 @@ describe('the web UI', { timeout: 180_000 }, () => {
     await visitor.keyboard.press('Enter');
     await expectNotice(visitor, 'this token is wrong');
     await visitor.close();
+  });
+
+  it('shows what keeps a node from working as text, until its cause ends', async () => {
+    mkdirSync(privateDirectory(room.directory, 'n2'), { recursive: true });
+    await storeNotices(room.directory, 'n2', [{ message: 'sshd refuses <i>keys</i>', hint: 'repair them' }]);
+    const problem = page.getByRole('region', { name: 'Problems' }).getByRole('listitem').filter({ hasText: 'sshd' });
+    await problem.waitFor();
+    expect(await problem.allTextContents()).toEqual(['n2: sshd refuses <i>keys</i>repair themShow']);
+    await storeNotices(room.directory, 'n2', []);
+    await problem.waitFor({ state: 'detached' });
   });
 
   it('describes a job on hover, and migrates it to where it is dropped, or home from the edge', async () => {

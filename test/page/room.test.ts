@@ -7,7 +7,7 @@ import type { FarmStatus } from '../../src/farm/machines/status.ts';
 import type { NodeStatus } from '../../src/farm/machines/status-response.ts';
 import { LastHour } from '../../src/page/last-hour.ts';
 import { metricsText } from '../../src/page/metrics.ts';
-import { publicRoom, roomJson } from '../../src/page/room.ts';
+import { publicRoom, roomJson, withObstacles } from '../../src/page/room.ts';
 import { Watchers } from '../../src/page/watchers.ts';
 import { facts, measures } from '../cluster/facts.ts';
 
@@ -118,4 +118,10 @@ test('metrics use seconds and bytes, and a silent node has no stale load', () =>
     'farm_node_last_seen_timestamp_seconds{node="n2"} 9',
     'farm_node_boot_duration_seconds{node="n2"} 7.5',
   ]);
+});
+
+test("an administrator's room has the user's name in place of the anonymous problem", () => {
+  const problem = (reason: string, check = 'quota') => ({ check, reason, hint: 'delete files' });
+  const room = publicRoom({ ...statusOf(), problems: [problem('a user is over'), problem('no unit', 'nfsd')] }, 0);
+  expect([...withObstacles(room, [problem('ann is over')]).troubles.keys()]).toEqual(['ann is over', 'no unit']);
 });

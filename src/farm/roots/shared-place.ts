@@ -118,7 +118,7 @@ export class SharedPlace {
   obstacles(): readonly Obstacle[] {
     const name = relative(this.options.farm, this.options.directory.path);
     const text = (place: string, point: string): ObstacleText => ({
-      message: `a disk was mounted over ${place} while the server ran, so nodes cannot reach the files that they have saved there`,
+      message: `a disk was mounted over ${place} under the running server, so nodes cannot reach the files that they have saved there`,
       hint: `farm serves no second disk inside a shared path, so move all of ${name} to the new disk. To uncover the files, run: umount ${point}`,
     });
     const anonymous = text(`a directory in ${name}`, 'DIRECTORY');

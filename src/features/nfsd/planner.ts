@@ -166,7 +166,7 @@ function withdrawalObstacles(path: string, directory: HeldDirectory): readonly O
     {
       check: 'disks',
       replaced: directory.path,
-      message: `${sharedDirectory('', path)} was replaced or unmounted while the server ran; nfsd does not serve it until you restart the server`,
+      message: `${sharedDirectory('', path)} was replaced or unmounted under the running server; nfsd does not serve it until you restart the server`,
       hint: `undo the mount, unmount or move, and nfsd goes on by itself. To use the new directory, restart the server and the nodes, but first copy what they have saved since it was made, which is in ${directory.ownPath} until the server ends: ${copyCommand(directory)}`,
     },
   ];

@@ -35,7 +35,7 @@ export class StateWatch implements Service {
       {
         check: 'disks',
         replaced: replaced.path,
-        message: `${replaced.path} was replaced or unmounted while the server ran; nodes wait until you restart the server`,
+        message: `${replaced.path} was replaced or unmounted under the running server; nodes wait until you restart the server`,
         hint: `undo the mount (umount --lazy), unmount or move, and the server goes on by itself. To use the new directory, first copy what nodes have saved since it was made, which is in ${replaced.ownPath} until the server ends: ${copyCommand(replaced)}`,
       },
     ];

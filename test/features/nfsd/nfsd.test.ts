@@ -1,6 +1,6 @@
 // What `nfsd` refuses, what it exports, and how a path changes its server. test/long/nfsd.test.ts has the kernel.
 import { once } from 'node:events';
-import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -185,6 +185,20 @@ describe('a path of nfsd', () => {
     await expect
       .poll(() => readPlan(directory).paths[0]?.clients.map(({ address }) => address))
       .toEqual(['10.11.0.11']);
+  });
+
+  it('is withdrawn while its directory is replaced, and the status says where the files are', async () => {
+    const { directory, plan } = served(homeByNfsd);
+    const planner = await plan();
+    const [home, former] = [join(directory, 'shared/home'), join(directory, 'former')];
+    const clients = () => readPlan(directory).paths[0]?.clients.length;
+    renameSync(home, former);
+    mkdirSync(home);
+    await expect.poll(clients, { timeout: 30_000 }).toBe(0);
+    expect(planner.obstacles).toMatchObject([{ replaced: home, hint: expect.stringContaining('/proc/') }]);
+    renameSync(former, home);
+    await expect.poll(clients, { timeout: 30_000 }).toBe(2);
+    expect(planner.obstacles).toEqual([]);
   });
 
   it('is not exported while its disk is missing', async () => {

@@ -19,7 +19,7 @@ export function replacementObstacles(farm: string, directory: HeldDirectory, eff
   if (replacement.kind === 'unexamined')
     return [
       obstacle({
-        message: `${name} was replaced while the server ran, which is comparing the new directory with the former one; ${effect}`,
+        message: `${name} was replaced under the running server, which is comparing the new directory with the former one; ${effect}`,
         hint: 'wait, and do not restart the server: it goes on by itself if the new directory has all files',
       }),
     ];
@@ -34,12 +34,12 @@ export function replacementObstacles(farm: string, directory: HeldDirectory, eff
   if (replacement.kind === 'absent')
     return [
       obstacle({
-        message: `${name} was moved, deleted or unmounted while the server ran; ${effect}`,
+        message: `${name} was moved, deleted or unmounted under the running server; ${effect}`,
         hint: `put it back, and the server goes on by itself. Until the server ends, the former directory is at ${directory.ownPath}. ${restart}`,
       }),
     ];
   const text = (file: string): ObstacleText => ({
-    message: `${name} was replaced or unmounted while the server ran, and what is there now lacks ${file}, or has another version of it; ${effect}`,
+    message: `${name} was replaced or unmounted under the running server, and what is there now lacks ${file}, or has another version of it; ${effect}`,
     hint: `until the server ends, all that nodes have saved is in ${directory.ownPath}. ${restart}. Otherwise undo the mount, unmount or move, or complete the copy, and the server goes on by itself: ${copyCommand(directory)}`,
   });
   const file = Buffer.from(replacement.path.slice(1), 'latin1').toString();
