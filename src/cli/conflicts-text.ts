@@ -12,6 +12,8 @@ export const nodeWords: Readonly<Record<ShownConflict['node'], string>> = {
   owner: 'another owner',
   mode: 'another mode',
   packages: 'other packages',
+  waiting: 'waits for a restart',
+  lapsed: 'changed after a revert',
 };
 
 /** A longer range gets a line of its own, so that it does not widen the table. */
@@ -33,7 +35,12 @@ export function conflictsText(summary: ConflictSummary): string {
     table([['NODES', 'PATH', 'ON THE NODE', 'IN THE IMAGE'], ...rows]),
     ...notes,
     others === 0 ? '' : `and ${others} more, on other sets of nodes\n`,
-    table(conflictCommands(summary.nodes).map(([purpose, command]) => [`to ${purpose}:`, command])),
+    table(
+      conflictCommands(
+        summary.nodes,
+        summary.groups.flatMap(({ paths }) => paths),
+      ).map(([purpose, command]) => [`to ${purpose}:`, command]),
+    ),
   ]
     .join('')
     .replace(/^(?=.)/gm, '  ');

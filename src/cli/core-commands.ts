@@ -102,7 +102,7 @@ export const coreCommands: Readonly<Record<string, CommandEntry>> = {
     group: 'FILES OF NODES',
     summary: 'manage the files that nodes have written',
     needs: { parts: ['state/private'], writesAnywhere: true, reading: ['list', 'diff', 'conflicts'] },
-    affectsConflicts: ['revert', 'keep', 'wipe'],
+    affectsConflicts: ['revert', 'undo', 'keep', 'wipe'],
     load: async () => (await import('./files/private.ts')).privateCommand,
   },
   explain: {

@@ -3,10 +3,13 @@
 import { printable } from '../../base/printable.ts';
 import { runToCompletion } from '../../base/steps.ts';
 import type { BaseObject, Content } from '../../tree/base.ts';
-import { baseAt, contentOf, entriesOf, idAt, objectOf, type Root } from '../../tree/private/root.ts';
+import { baseAt, contentOf, entriesOf, idAt, isAtOrBelow, objectOf, type Root } from '../../tree/private/root.ts';
 import type { PrivateObject } from '../../tree/private/rows.ts';
 import { readingText } from '../../tree/text-content.ts';
-import type { TreeConflict } from '../../tree/updates/conflicts.ts';
+import { isRegister } from '../../tree/updates/packages.ts';
+import { emptySelection, filesOf, planRevert } from '../../tree/updates/revert-plan.ts';
+import { outlookOf } from '../../tree/updates/waiting.ts';
+import type { MarkedConflict } from '../../tree/updates/waiting-conflicts.ts';
 import { decodedPath, table } from '../text.ts';
 import { unifiedDiff } from './overlay-content.ts';
 
@@ -37,12 +40,43 @@ function versionsAt(root: Root, path: string): readonly [image: Version | undefi
 }
 
 /** The result is safe to print. */
-export function conflictDiff(root: Root, conflict: TreeConflict): string {
-  const text = conflict.node === 'packages' ? packagesDiff(root, conflict) : pathDiff(root, conflict);
-  return text.replace(/[^\n\t]+/g, printable);
+export function conflictDiff(root: Root, conflict: MarkedConflict): string {
+  const { node } = conflict;
+  if (node === 'waiting' || node === 'lapsed') return outlookText(root, conflict);
+  const difference = node === 'packages' ? packagesDiff(root) : pathDiff(root, conflict);
+  return difference.replace(/[^\n\t]+/g, printable) + revertText(root, conflict);
 }
 
-function pathDiff(root: Root, { path, node }: TreeConflict): string {
+function listText(heading: string, paths: readonly string[]): string {
+  const lines = paths.map((path) => `  ${printable(decodedPath(path || '/'))}\n`);
+  return paths.length === 0 ? '' : `${heading}:\n${lines.join('')}`;
+}
+
+/** Lists the files that a revert takes back, unless that is only the path itself. */
+function revertText(root: Root, { path, node, image }: MarkedConflict): string {
+  const isFile = versionsAt(root, path)[1]?.object.kind !== 'directory';
+  // Only a file that disappears can take a setting with it.
+  if (node === 'owner' || node === 'mode' || (isFile && image !== 'removed')) return '';
+  const plan = runToCompletion(planRevert(root, { ...emptySelection, paths: [path] }));
+  const files = filesOf(root, plan);
+  if (files.length === 1 && files[0] === path) return '';
+  return (
+    listText('a revert takes back', files) +
+    listText("these may be the node's own or its packages', and are reverted only by themselves", plan.left)
+  );
+}
+
+/** Only one row of a waiting revert lists all its files. */
+function outlookText(root: Root, { path, node }: MarkedConflict): string {
+  const outlook = runToCompletion(outlookOf(root));
+  if (outlook === undefined) return '';
+  if (node === 'lapsed') return `this has changed since the ${outlook.action}, which therefore does not happen\n`;
+  const verb = outlook.action === 'undo' ? 'puts back' : 'takes back';
+  if (!isAtOrBelow(outlook.paths.find(isRegister) ?? path, path)) return `the next boot ${verb} this\n`;
+  return listText(`the next boot ${verb}`, outlook.paths) + listText('it leaves', outlook.left);
+}
+
+function pathDiff(root: Root, { path, node }: MarkedConflict): string {
   const [image, own] = versionsAt(root, path);
   const [was, is] = [image, own].map((version) => version && summary(version));
   const heading =
@@ -64,14 +98,13 @@ function textOf({ object, content, names }: Version): string {
   return [...names()].sort().join('\n').concat('\n');
 }
 
-function packagesDiff(root: Root, { parts }: TreeConflict): string {
+function packagesDiff(root: Root): string {
   const [image, own] = versionsAt(root, dpkgStatus).map((version) => packageVersions(version && textOf(version)));
   const rows = [...new Set([...(image?.keys() ?? []), ...(own?.keys() ?? [])])]
     .sort()
     .map((name) => [name, image?.get(name) ?? '-', own?.get(name) ?? '-'])
     .filter(([, before, after]) => before !== after);
-  if (rows.length > 0) return table([['PACKAGE', 'IN THE IMAGE', 'ON THE NODE'], ...rows]);
-  return parts.map(({ edit }) => `${decodedPath(edit.path)}\n`).join('');
+  return rows.length === 0 ? '' : table([['PACKAGE', 'IN THE IMAGE', 'ON THE NODE'], ...rows]);
 }
 
 /** Reads the installed packages from dpkg's status file (deb822(5)). */

@@ -1,10 +1,11 @@
-// farm private conflicts, revert and keep: shows and ends the conflicts between nodes' own files and updates.
+// farm private conflicts, revert, undo and keep: shows and ends the conflicts between nodes' own files and updates.
 
 import { Command } from 'commander';
 import { systemClock } from '../../base/clock.ts';
 import { errorMessage, FarmError } from '../../base/errors.ts';
 import { silentLog } from '../../base/log.ts';
 import { printable } from '../../base/printable.ts';
+import { shellWord } from '../../base/shell.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { privateDirectory } from '../../farm/config/directory.ts';
 import type { Node } from '../../farm/config/farm.ts';
@@ -27,6 +28,7 @@ import { runOnServerOrLocally } from '../../farm/roots/server-lock.ts';
 import { selectNodes } from '../../farm/select-nodes.ts';
 import { lastVersion } from '../../tree/private/read-private.ts';
 import { nodeWords } from '../conflicts-text.ts';
+import { findConflicts } from '../farm-conflicts.ts';
 import { type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
 import { farmDirectory } from '../options.ts';
 import { builtinOverlays } from '../package.ts';
@@ -35,10 +37,9 @@ import { type JsonOption, report } from '../report.ts';
 import { decodedPath, table } from '../text.ts';
 import { checkedConflicts } from './checked-conflicts.ts';
 import { conflictDiff } from './conflict-diff.ts';
+import { type NodeOutcome, outcomesText } from './revert-text.ts';
 
 const wordsArgument = `${nodesArgument}; and paths on them, which begin with a slash`;
-/** The text of `revert` and `keep` names this many paths for a node. */
-const maxListedPaths = 20;
 
 interface ListOptions extends ExcludeOption, JsonOption {
   readonly diff?: boolean;
@@ -46,6 +47,7 @@ interface ListOptions extends ExcludeOption, JsonOption {
 
 interface EndOptions extends ExcludeOption, JsonOption {
   readonly conflicts?: boolean;
+  readonly dryRun?: boolean;
 }
 
 export function conflictCommands(): readonly Command[] {
@@ -58,7 +60,7 @@ export function conflictCommands(): readonly Command[] {
     .action((words: readonly string[], options: ListOptions, command: Command) =>
       showConflicts(farmDirectory(command), words, options),
     );
-  const ending = (action: TreeRequest['action'], description: string, ofConflicts: string) =>
+  const ending = (action: 'revert' | 'keep', description: string, ofConflicts: string) =>
     withExclude(new Command(action).description(description))
       .argument('<nodes-and-paths...>', wordsArgument)
       .option('--conflicts', ofConflicts)
@@ -66,13 +68,27 @@ export function conflictCommands(): readonly Command[] {
       .action((words: readonly string[], options: EndOptions, command: Command) =>
         endConflicts(openFarm(farmDirectory(command)), action, words, options),
       );
+  const undo = withExclude(
+    new Command('undo').description('cancel a revert that waits for a boot, or put back what the last one took'),
+  )
+    .argument('<nodes...>', nodesArgument)
+    .option('--json', 'output as JSON')
+    .action((nodes: readonly string[], options: EndOptions, command: Command) =>
+      changeTrees(
+        openFarm(farmDirectory(command)),
+        nodes,
+        { action: 'undo', paths: [], onlyConflicts: false },
+        options,
+      ),
+    );
   return [
     conflicts,
     ending(
       'revert',
       "return paths to the image's version; the nodes keep theirs in /.farm-discarded",
       'revert only what is in conflict, at the given paths or anywhere',
-    ),
+    ).option('--dry-run', 'list every file that would be taken back, and change nothing'),
+    undo,
     ending(
       'keep',
       "end conflicts in favour of the nodes' versions, until the image changes them again",
@@ -173,7 +189,7 @@ function conflictsText(rows: readonly ConflictRow[]): string {
 
 async function endConflicts(
   context: TreeContext,
-  action: TreeRequest['action'],
+  action: 'revert' | 'keep',
   words: readonly string[],
   options: EndOptions,
 ): Promise<void> {
@@ -185,25 +201,44 @@ async function endConflicts(
       names.length === 0 ? 'no node is given' : 'no path is given',
       `for example: farm private ${action} n1 /etc/motd, or: farm private ${action} all --conflicts`,
     );
+  const request = { paths: paths.length === 0 ? ['/'] : paths, onlyConflicts };
+  await changeTrees(context, names, { ...request, action: options.dryRun === true ? 'dry-run' : action }, options);
+}
+
+async function changeTrees(
+  context: TreeContext,
+  names: readonly string[],
+  request: Omit<TreeRequest, 'node'>,
+  options: EndOptions,
+): Promise<void> {
+  const { action } = request;
   const results: NodeOutcome[] = [];
   const outdated: string[] = [];
   for (const node of selectNodes(context.farm, names, options.exclude)) {
-    const request = { node: node.name, action, paths: paths.length === 0 ? ['/'] : paths, onlyConflicts };
-    const outcome = await withRefusal(() => submit(context, request));
-    const { refusal, hint, paths: changed, keptIn, postponed } = outcome;
-    if (action === 'revert' && changed.length > 0 && hasBootedOldImage(context, node)) outdated.push(node.name);
+    const { refusal, hint, ...outcome } = await withRefusal(() => submit(context, { ...request, node: node.name }));
+    const isReverted = action === 'revert' && outcome.paths.length > 0 && outcome.waiting !== true;
+    if (isReverted && hasBootedOldImage(context, node)) outdated.push(node.name);
     if (refusal !== undefined) reportFailure(node, refusal, hint);
     else
       results.push({
         node: node.name,
-        paths: changed.map(decodedPath),
-        keptIn,
-        postponed: postponed?.map(decodedPath),
+        ...outcome,
+        paths: outcome.paths.map(decodedPath),
+        files: outcome.files?.map(decodedPath),
+        left: outcome.left?.map(decodedPath),
       });
   }
   report(options, results, () => outcomesText(action, results));
   if (outdated.length > 0)
     process.stderr.write(`note: ${foldNames(outdated)}: the new image's files take effect at the next boot\n`);
+  const waiting = results.filter((result) => result.waiting === true).map(({ node }) => node);
+  if (action === 'dry-run' || waiting.length === 0) return;
+  const nodes = foldNames(waiting);
+  process.stderr.write(
+    `note: nothing changes until you restart ${nodes}; to cancel, run: farm private undo ${shellWord(nodes)}\n`,
+  );
+  // The status rereads only trees that have conflicts, and these may have had none.
+  await findConflicts(context.farm.directory, { rescan: 'written' });
 }
 
 function hasBootedOldImage({ farm, images }: TreeContext, { name, profile }: Node): boolean {
@@ -222,36 +257,4 @@ async function submit(context: TreeContext, request: TreeRequest): Promise<TreeO
     context.clock,
   );
   return parseControlResponse({ status: 200, text: answer }, readTreeOutcome);
-}
-
-interface NodeOutcome {
-  readonly node: string;
-  readonly paths: readonly string[];
-  readonly keptIn: string | undefined;
-  readonly postponed: readonly string[] | undefined;
-}
-
-function outcomesText(action: TreeRequest['action'], results: readonly NodeOutcome[]): string {
-  const byText = new Map<string, string[]>();
-  for (const result of results)
-    for (const text of outcomeTexts(action, result)) byText.set(text, [...(byText.get(text) ?? []), result.node]);
-  return [...byText].map(([text, nodes]) => `${foldNames(nodes)}: ${text}\n`).join('');
-}
-
-function outcomeTexts(action: TreeRequest['action'], { paths, keptIn, postponed = [] }: NodeOutcome): string[] {
-  if (paths.length + postponed.length === 0) return [action === 'keep' ? 'no such conflict' : 'nothing to revert'];
-  const where = keptIn === undefined ? '' : `; the node has its own versions in ${keptIn}`;
-  return [
-    ...pathsText(action === 'keep' ? 'kept' : 'reverted', paths, where),
-    ...pathsText('left', postponed, ' in conflict; repeat the command after the node has booted the new image'),
-  ];
-}
-
-/** Returns nothing for no paths. */
-function pathsText(verb: string, paths: readonly string[], remark: string): string[] {
-  if (paths.length === 0) return [];
-  const count = paths.length === 1 ? '1 path' : `${paths.length} paths`;
-  const more = paths.length > maxListedPaths ? [`and ${paths.length - maxListedPaths} more; --json lists all`] : [];
-  const lines = [...paths.slice(0, maxListedPaths).map(printable), ...more].map((line) => `\n  ${line}`);
-  return [`${verb} ${count}${remark}${lines.join('')}`];
 }

@@ -2,14 +2,15 @@
 import { runToCompletion } from '../../base/steps.ts';
 import { lastVersion, readPrivateOver } from '../../tree/private/read-private.ts';
 import type { Root } from '../../tree/private/root.ts';
-import { compareWithBase, type TreeConflict } from '../../tree/updates/conflicts.ts';
+import { compareWithBase } from '../../tree/updates/conflicts.ts';
+import { type MarkedConflict, withWaiting } from '../../tree/updates/waiting-conflicts.ts';
 import { privateDirectory } from '../config/directory.ts';
 import { type Farm, type Node, tagClient } from '../config/farm.ts';
 import { imageHistory } from '../images/image-history.ts';
 import type { Images } from '../images/images.ts';
 import { outlastsBoot } from '../roots/settle-tree.ts';
 
-export type Conflict = Omit<TreeConflict, 'parts'>;
+export type Conflict = Omit<MarkedConflict, 'parts'>;
 
 /** Sorted by path. It reads the tree with blocking calls, and is safe beside a server. Throws if that is unreadable. */
 export function treeConflicts(farm: Farm, node: Node, images: Images): readonly Conflict[] {
@@ -21,7 +22,7 @@ export function conflictsInRoot(
   farm: Farm,
   node: Node,
   images: Images,
-): { readonly root: Root; readonly conflicts: readonly TreeConflict[] } | undefined {
+): { readonly root: Root; readonly conflicts: readonly MarkedConflict[] } | undefined {
   const directory = privateDirectory(farm.directory, node.name);
   if (node.profile.root === 'ram' || lastVersion(directory) === undefined) return undefined;
   const version = images.current(node.profile.image);
@@ -29,5 +30,6 @@ export function conflictsInRoot(
   if (base === undefined) return undefined;
   const root = readPrivateOver(directory, base, tagClient(farm, node), imageHistory(farm.directory, images));
   const { conflicts } = runToCompletion(compareWithBase(root));
-  return { root, conflicts: conflicts.filter((conflict) => outlastsBoot(conflict, root, node)) };
+  const lasting = conflicts.filter((conflict) => outlastsBoot(conflict, root, node));
+  return { root, conflicts: runToCompletion(withWaiting(root, lasting)) };
 }

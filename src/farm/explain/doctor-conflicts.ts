@@ -6,12 +6,17 @@ import type { ConflictSummary, ShownConflict } from '../machines/conflict-summar
 import type { NodeFinding } from './doctor-nodes.ts';
 
 /** Returns the commands that show and end all conflicts of a node range, each after its purpose. */
-export function conflictCommands(nodes: string): readonly (readonly [purpose: string, command: string])[] {
+export function conflictCommands(
+  nodes: string,
+  shown: readonly ShownConflict[] = [],
+): readonly (readonly [purpose: string, command: string])[] {
   const word = shellWord(nodes);
+  const ofReverts = shown.filter(({ node }) => node === 'waiting' || node === 'lapsed');
   return [
     ['see the differences', `farm private conflicts ${word} --diff`],
     ["take the image's version", `farm private revert ${word} --conflicts`],
     ["keep the node's version", `farm private keep ${word} --conflicts`],
+    ...(ofReverts.length === 0 ? [] : [['cancel the revert', `farm private undo ${word}`] as const]),
   ];
 }
 
@@ -25,10 +30,9 @@ export function conflictFindings(summary: ConflictSummary): readonly NodeFinding
   return [
     ...summary.groups.map(({ nodes, count, paths }) => {
       const more = count > paths.length ? ` and ${count - paths.length} more` : '';
-      return finding(
-        nodes,
-        `${nodes}: the node's own version hides an update of ${paths.map(nameOf).join(', ')}${more}`,
-      );
+      const isOfRevert = paths.every(({ node }) => node === 'waiting' || node === 'lapsed');
+      const what = isOfRevert ? 'a revert has not taken effect for' : "the node's own version hides an update of";
+      return finding(nodes, `${nodes}: ${what} ${paths.map(nameOf).join(', ')}${more}`, paths);
     }),
     ...(others === 0
       ? []
@@ -41,11 +45,13 @@ export function conflictFindings(summary: ConflictSummary): readonly NodeFinding
 }
 
 function nameOf({ path, node }: ShownConflict): string {
+  if (node === 'waiting') return `${printable(path)} (waits for a restart)`;
+  if (node === 'lapsed') return `${printable(path)} (changed after a revert, which must be repeated)`;
   return node === 'packages' ? `the packages (${printable(path)})` : printable(path);
 }
 
-function finding(nodes: string, message: string): NodeFinding {
-  const hint = conflictCommands(nodes)
+function finding(nodes: string, message: string, shown: readonly ShownConflict[] = []): NodeFinding {
+  const hint = conflictCommands(nodes, shown)
     .map(([purpose, command]) => `to ${purpose}: ${command}`)
     .join('\n');
   return { check: 'conflicts', state: 'warn', message, hint, nodes: unfoldNames(nodes) };

@@ -9,10 +9,10 @@ export const anyText = textUpTo(all);
 
 export const conflictFields = {
   path: anyText,
-  /** The node's change. */
-  node: enumOf(['changed', 'added', 'removed', 'owner', 'mode', 'packages']),
+  /** The node's change, or the state of a revert or undo that was left to its next boot. */
+  node: enumOf(['changed', 'added', 'removed', 'owner', 'mode', 'packages', 'waiting', 'lapsed']),
   /** The later change of the image or an overlay. */
-  image: enumOf(['changed', 'added', 'removed']),
+  image: enumOf(['changed', 'added', 'removed', 'unchanged']),
 };
 
 export const readConflictSummary = objectSchema({

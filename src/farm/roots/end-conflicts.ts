@@ -1,4 +1,4 @@
-// Carries out `farm private revert` and `keep`: in the NFS process that has the tree, or in the command if none runs.
+// Carries out `farm private revert`, `undo` and `keep`: in the NFS process that has the tree, or in the command if none runs.
 import type { Clock } from '../../base/clock.ts';
 import { errorMessage, FarmError } from '../../base/errors.ts';
 import { flag } from '../../base/fields.ts';
@@ -7,8 +7,15 @@ import { runCooperatively } from '../../base/steps.ts';
 import { PrivateStore } from '../../tree/private/private-store.ts';
 import { lastVersion } from '../../tree/private/read-private.ts';
 import { isAtOrBelow, type Root, realPath } from '../../tree/private/root.ts';
+import { TreeError } from '../../tree/tree.ts';
 import type { TreeConflict } from '../../tree/updates/conflicts.ts';
-import { type ConflictChoice, keepConflicts, revertConflicts, revertPaths } from '../../tree/updates/revert.ts';
+import {
+  type ConflictChoice,
+  keepConflicts,
+  revertConflicts,
+  revertPaths,
+  undoRevert,
+} from '../../tree/updates/revert.ts';
 import { privateDirectory } from '../config/directory.ts';
 import { type Farm, type Node, tagClient } from '../config/farm.ts';
 import { imageHistory } from '../images/image-history.ts';
@@ -25,7 +32,7 @@ const text = textUpTo(all);
 /** Paths are byte strings. */
 export const readTreeRequest = objectSchema({
   node: text,
-  action: enumOf(['revert', 'keep']),
+  action: enumOf(['revert', 'dry-run', 'undo', 'keep']),
   paths: listOf(all, text),
   onlyConflicts: flag,
 });
@@ -35,8 +42,11 @@ export const readTreeOutcome = objectSchema({
   paths: listOf(all, text),
   /** The directory in the node's root that has what was discarded. */
   keptIn: optional(text),
-  /** The paths that can be reverted only after the node has booted its new image. */
-  postponed: optional(listOf(all, text)),
+  // `Reverted` explains these.
+  files: optional(listOf(all, text)),
+  left: optional(listOf(all, text)),
+  waiting: optional(flag),
+  cancelled: optional(enumOf(['revert', 'undo'])),
   /** Why nothing was done. */
   refusal: optional(text),
   hint: optional(text),
@@ -50,7 +60,11 @@ export interface TreeContext {
 }
 
 /** Returns true if a conflict, or one of its parts, is at or below one of `paths`. */
-export function isAmong(paths: readonly string[], { path, parts }: TreeConflict, root: Root): boolean {
+export function isAmong(
+  paths: readonly string[],
+  { path, parts }: Pick<TreeConflict, 'path' | 'parts'>,
+  root: Root,
+): boolean {
   const tops = paths.map((each) => realPath(root, each));
   return tops.some((top) => isAtOrBelow(path, top) || parts.some(({ edit }) => isAtOrBelow(edit.path, top)));
 }
@@ -61,9 +75,14 @@ export function versionOfTree({ farm, images }: TreeContext, node: Node): ImageV
   return booted === undefined || images.base(booted) !== undefined ? booted : nextBase(images, node).version;
 }
 
-function nextBase(images: Images, { name, profile }: Node): ConflictChoice['next'] {
+function currentBase(images: Images, { profile }: Node): ConflictChoice['next'] | undefined {
   const version = images.current(profile.image);
-  const base = version === undefined ? undefined : images.base(version);
+  return version === undefined ? undefined : images.base(version);
+}
+
+function nextBase(images: Images, node: Node): ConflictChoice['next'] {
+  const { name, profile } = node;
+  const base = currentBase(images, node);
   if (base !== undefined) return base;
   throw new FarmError(
     'image.missing',
@@ -89,21 +108,24 @@ export async function withRefusal(work: () => Promise<TreeOutcome>): Promise<Tre
   }
 }
 
-/** Resolves once the result is on disk. Throws `private.hidden`, `private.unsaved` and `image.missing`. */
+/** Resolves once the result is on disk. Throws a `FarmError` if it refuses, or cannot save. */
 export async function changeOpenTree(
   context: TreeContext,
   store: PrivateStore,
   request: TreeRequest,
 ): Promise<TreeOutcome> {
-  const outcome = await carryOut(context, store, request);
-  await store.save().catch((error: unknown) => {
+  const unsaved = (error: unknown): never => {
     throw new FarmError(
       'private.unsaved',
       `the private tree of ${request.node} could not be saved: ${errorMessage(error)}`,
       'make room on the disk of state/private, or repair it, and repeat the command',
       error,
     );
-  });
+  };
+  const outcome = await carryOut(context, store, request).catch((error: unknown) =>
+    error instanceof TreeError ? unsaved(error) : Promise.reject(error),
+  );
+  await store.save().catch(unsaved);
   return outcome;
 }
 
@@ -114,15 +136,20 @@ async function carryOut(
 ): Promise<TreeOutcome> {
   const { action, paths, onlyConflicts } = request;
   const node = requireNode(farm, request.node);
-  if (action === 'revert' && !onlyConflicts) return revertPaths(store, paths, clock.now(), mountPoints(node));
+  if (action === 'undo') return undoRevert(store, clock.now());
+  const options = { history: imageHistory(farm.directory, images), isDryRun: action === 'dry-run' };
+  if (action !== 'keep' && !onlyConflicts) {
+    const next = currentBase(images, node) ?? store.base;
+    return revertPaths(store, paths, clock.now(), { ...options, next, mountPoints: mountPoints(node) });
+  }
   const choice: ConflictChoice = {
+    ...options,
     next: nextBase(images, node),
-    history: imageHistory(farm.directory, images),
     isChosen: (conflict, root) => isAmong(paths, conflict, root) && outlastsBoot(conflict, root, node),
   };
-  return action === 'revert'
-    ? revertConflicts(store, choice, clock.now())
-    : { paths: await keepConflicts(store, choice, clock.now()) };
+  return action === 'keep'
+    ? { paths: await keepConflicts(store, choice, clock.now()) }
+    : revertConflicts(store, choice, clock.now());
 }
 
 function mountPoints({ profile: { shared, mounts, disks } }: Node): readonly string[] {

@@ -7,6 +7,7 @@ import type { PrivateStore } from '../../tree/private/private-store.ts';
 import { isAtOrBelow, type Root } from '../../tree/private/root.ts';
 import type { TreeConflict } from '../../tree/updates/conflicts.ts';
 import { forgetChanges, keepMore, keptPaths } from '../../tree/updates/forget.ts';
+import { carryOutWaiting } from '../../tree/updates/waiting.ts';
 import type { Node } from '../config/farm.ts';
 import { isManaged } from '../managed/managed-files.ts';
 
@@ -19,6 +20,8 @@ export interface OpenTree {
 /** The agent's records, and the notices that users have not read yet. */
 const alwaysKept = '/var/lib/farm';
 
+const maxLoggedPaths = 10;
+
 function exceptions({ profile: { forget } }: Node): readonly string[] | undefined {
   return forget && [alwaysKept, ...forget.except.map((path) => Buffer.from(path).toString('latin1'))];
 }
@@ -28,12 +31,23 @@ export async function settleAtBoot({ node, store, tree }: OpenTree, clock: Clock
   try {
     // The node is booting, so its unlinked files are no longer open.
     await store.leftOpen.removeFrom(tree);
+    await revertAtBoot(node.name, store, clock, log);
     const keptIn = await forgetChanges(store, exceptions(node), clock.now());
     if (keptIn !== undefined) log('info', 'private.set-aside', { node: node.name, directory: keptIn });
   } catch (error) {
     const hint = `check the disk of state/private, and restart ${node.name}`;
     log('error', 'private.unsettled', { node: node.name, error: errorMessage(error), hint });
   }
+}
+
+async function revertAtBoot(node: string, store: PrivateStore, clock: Clock, log: Log): Promise<void> {
+  const done = await carryOutWaiting(store, clock.now());
+  if (done === undefined) return;
+  const { action, paths, keptIn: directory } = done;
+  const left = Buffer.from(done.left.slice(0, maxLoggedPaths).join(' '), 'latin1').toString();
+  if (done.lapses)
+    log('warn', 'private.lapsed', { node, action, left, hint: 'repeat the command, and restart the node' });
+  else log('info', 'private.reverted', { node, action, count: paths.length, left, directory });
 }
 
 /** Call when farm.yaml may have changed under a running node. */

@@ -7,7 +7,7 @@ import { withPath } from '../private/rebase.ts';
 import { copiedUp, reconcile } from '../private/reconcile.ts';
 import { renumber } from '../private/renumber.ts';
 import type { Root } from '../private/root.ts';
-import type { PrivateObject } from '../private/rows.ts';
+import type { Origin, PrivateObject } from '../private/rows.ts';
 import { copyOf } from '../private/snapshot.ts';
 import { fromMilliseconds, isSameTime, nextTime } from '../timestamp.ts';
 import type { Name, ObjectId, Timestamp } from '../tree.ts';
@@ -19,6 +19,8 @@ export class Draft implements Root {
   readonly client: Root['client'];
   readonly contents: string;
   readonly now: Timestamp;
+  /** Run after the node's files have got the ids of the resulting accounts, for owners that have those ids already. */
+  readonly afterRenumbering: (() => void)[] = [];
   private readonly store: PrivateStore;
 
   constructor(store: PrivateStore, state: Root['state'], nowMs: number) {
@@ -68,6 +70,12 @@ export class Draft implements Root {
     this.touch(directory);
   }
 
+  /** Hides the base's entry, as a deletion by the node does. */
+  hide(directory: ObjectId, name: Name, origin: Origin | undefined): void {
+    this.state.apply({ whiteout: [directory, name], origin });
+    this.touch(directory);
+  }
+
   private touch(directory: ObjectId): void {
     const object = this.object(directory);
     this.put({ ...object, mtime: this.after(object.mtime) });
@@ -80,6 +88,22 @@ export class Draft implements Root {
     const unused = { device: undefined, target: undefined, content: undefined };
     this.put({ id, kind: 'directory', mode, uid: 0, gid: 0, links: 2, size: 4096, parent: id, ...times, ...unused });
     return id;
+  }
+
+  makeDirectory(parent: ObjectId, name: Name, mode: number): ObjectId {
+    const id = this.newDirectory(mode);
+    this.link(parent, name, id);
+    return id;
+  }
+
+  /** Makes or replaces a file that only root can read. */
+  *writing(parent: ObjectId, name: Name, bytes: Buffer): Steps {
+    const [id, size] = [this.newId(), bytes.length];
+    const copy = yield* this.copying({ kind: 'bytes', bytes }, size);
+    const times = { atime: this.now, mtime: this.now, ctime: this.now };
+    const unused = { device: undefined, target: undefined };
+    this.put({ id, kind: 'file', mode: 0o600, uid: 0, gid: 0, links: 1, size, parent, ...copy, ...times, ...unused });
+    this.link(parent, name, id);
   }
 
   copying(source: Content, size: number): Steps<Pick<PrivateObject, 'content' | 'allocated'>> {
@@ -123,6 +147,7 @@ async function applyToDraft<Result>(store: PrivateStore, nowMs: number, change: 
 function* finishing(before: Root, draft: Draft): Steps {
   const { state, base, client } = draft;
   yield* renumber(before, draft);
+  for (const change of draft.afterRenumbering) change();
   yield* mergeDirectories(draft);
   for (const change of yield* reconcile(state, base, client, true)) state.apply(withPath(change, base));
 }

@@ -1,12 +1,12 @@
 // Returns paths of a draft to the base's version, and keeps or deletes what the node had there.
 import { forEach, type Steps } from '../../base/steps.ts';
 import { type BaseObject, firstPrivateId } from '../base.ts';
-import { isDirectoryDigest, unknown } from '../digest.ts';
+import { baseDigest, isDirectoryDigest, unknown } from '../digest.ts';
 import { type Edit, isInPlace, walkEdits } from '../private/edits.ts';
-import { originOf } from '../private/origins.ts';
+import { directoryOverrides, originOf } from '../private/origins.ts';
 import { withPath } from '../private/rebase.ts';
-import { baseEntry, eachEntry, entriesOf, entryOf, partsOf } from '../private/root.ts';
-import { permissionKeys } from '../private/rows.ts';
+import { baseEntry, eachEntry, entriesOf, entryOf, objectOf, partsOf, type Root } from '../private/root.ts';
+import { type Origin, type Overrides, permissionKeys } from '../private/rows.ts';
 import { plainOf } from '../tags/tags.ts';
 import type { Name, ObjectId } from '../tree.ts';
 import type { Draft } from './draft.ts';
@@ -16,6 +16,25 @@ const discardedName = '.farm-discarded';
 
 export function isDiscardedPath(path: string): boolean {
   return path.startsWith(`/${discardedName}`);
+}
+
+/** Returns the name of that directory, which has a number if the node has put something else in its place. */
+export function discardedDirectoryName(root: Root): string {
+  const isUsable = (id: ObjectId | undefined) => id === undefined || objectOf(root, id)?.kind === 'directory';
+  return firstName(discardedName, (name) => isUsable(entryOf(root, root.base.root, name)));
+}
+
+/** Only root may enter, since it can hold secrets and outdated setuid programs. */
+export function makeDiscardedDirectory(draft: Draft): ObjectId {
+  const [{ root }, name] = [draft.base, discardedDirectoryName(draft)];
+  return entryOf(draft, root, name) ?? draft.makeDirectory(root, name, 0o700);
+}
+
+/** Returns false for an object of the base in which only times or entries have changed. */
+export function isChange({ state }: Root, edit: Edit): boolean {
+  if (!isInPlace(edit)) return true;
+  const own = state.objects.get(edit.id);
+  return typeof own?.content === 'number' || permissionKeys.some((key) => own?.overrides?.[key] !== undefined);
 }
 
 /**
@@ -35,14 +54,28 @@ export interface Restored {
   readonly keptIn: string | undefined;
 }
 
-export function* restore(draft: Draft, choose: (edit: Edit) => Fate): Steps<Restored> {
+/** What a node had at a path, as far as it is needed to put that back. */
+export interface Taken {
+  readonly path: string;
+  /** `permissions` stands for an object that is still there, and `directory` for an empty one that is gone. */
+  readonly was: 'object' | 'deletion' | 'permissions' | 'directory';
+  /** Where an `object` is now. */
+  readonly keptAs?: string | undefined;
+  readonly origin?: Origin | undefined;
+  /** The mode and ids that the node had set. */
+  readonly values?: Overrides | undefined;
+  readonly overrides?: Overrides | undefined;
+}
+
+/** Adds to `taken` what it changes, except for what it deletes. */
+export function* restore(draft: Draft, choose: (edit: Edit) => Fate, taken: Taken[] = []): Steps<Restored> {
   const chosen: (readonly [Edit, Fate])[] = [];
   yield* walkEdits(draft, (edit) => {
     const fate = choose(edit);
     if (fate !== 'skip' && fate !== 'inside') chosen.push([edit, fate]);
     return fate !== 'skip' && (isInPlace(edit) || (fate !== 'discard' && fate !== 'delete'));
   });
-  const restorer = new Restorer(draft);
+  const restorer = new Restorer(draft, taken);
   // Contents come before their directory, which may be empty by then.
   for (const [edit, fate] of chosen.reverse()) {
     yield* restorer.apply(edit, fate);
@@ -54,6 +87,7 @@ export function* restore(draft: Draft, choose: (edit: Edit) => Fate): Steps<Rest
 class Restorer {
   private readonly draft: Draft;
   private readonly paths: string[] = [];
+  private readonly taken: Taken[];
   /** Objects of the base that must end up unchanged, in their own places. */
   private readonly restored = new Set<ObjectId>();
   /** The paths at which a file of the base with several names returns. */
@@ -64,8 +98,9 @@ class Restorer {
   /** Holds what is deleted, until the base's objects have been taken out of it. */
   private trash: ObjectId | undefined;
 
-  constructor(draft: Draft) {
+  constructor(draft: Draft, taken: Taken[]) {
     this.draft = draft;
+    this.taken = taken;
   }
 
   *apply(edit: Edit, fate: Fate): Steps {
@@ -76,27 +111,38 @@ class Restorer {
     if (fate === 'open') return yield* this.open(edit);
     if (fate === 'prune' && id !== undefined && !isEmpty(draft, id)) return;
     const hasData = !isInPlace(edit) || typeof draft.state.objects.get(edit.id)?.content === 'number';
-    if (hasData || this.hasOwnPermissions(id)) this.paths.push(edit.path);
+    if (isChange(draft, edit)) this.paths.push(edit.path);
+    const origin = originAt(draft, edit);
+    if (id === undefined) this.taken.push({ path: edit.path, was: 'deletion', origin });
+    else if (fate === 'prune')
+      this.taken.push({ path: edit.path, was: 'directory', origin, values: valuesOf(draft, id) });
+    else if (!hasData) this.notePermissions(edit.path, id);
     if (draft.state.names.get(directory)?.has(name)) draft.unname(directory, name);
     if (below !== undefined) yield* this.markRestored(below);
     if (below?.kind === 'file' && below.links > 1) this.restoredLinks.add(edit.path);
     if (id === undefined || !hasData) return;
-    if (fate === 'discard') return this.keep(edit.path, id);
+    if (fate === 'discard')
+      return void this.taken.push({ path: edit.path, was: 'object', origin, keptAs: this.keep(edit.path, id) });
     this.trash ??= draft.newDirectory(0);
     draft.link(this.trash, String(this.paths.length), id);
   }
 
-  private hasOwnPermissions(id: ObjectId | undefined): boolean {
-    const overrides = id === undefined ? undefined : this.draft.state.objects.get(id)?.overrides;
-    return permissionKeys.some((key) => overrides?.[key] !== undefined);
+  private notePermissions(path: string, id: ObjectId): void {
+    const object = this.draft.object(id);
+    const overrides = id >= firstPrivateId ? directoryOverrides(object) : object.overrides;
+    const keys = permissionKeys.filter((key) => overrides?.[key] !== undefined);
+    const values = Object.fromEntries(keys.map((key) => [key, object[key]]));
+    if (keys.length > 0) this.taken.push({ path, was: 'permissions', values, overrides });
   }
 
-  private resetPermissions({ id, path, directory, name }: Edit, fate: Fate): void {
+  private resetPermissions(edit: Edit, fate: Fate): void {
+    const { id, path, directory, name } = edit;
     const { state, base } = this.draft;
     const object = id === undefined ? undefined : state.objects.get(id);
     if (object === undefined) return;
     const isPrivate = object.id >= firstPrivateId;
-    if (isPrivate || this.hasOwnPermissions(id)) this.paths.push(path === '' ? '/' : path);
+    if (isChange(this.draft, edit)) this.paths.push(path === '' ? '/' : path);
+    this.notePermissions(path, object.id);
     // A running node knows a merged directory by its earlier id, and would lose a mount on it.
     const mayForget = fate === 'delete' || (fate === 'discard' && object.madeAs === undefined);
     const [anyName] = state.names.get(object.id) ?? [];
@@ -108,11 +154,26 @@ class Restorer {
   }
 
   /** `changeTree` merges the directory afterwards. */
-  private *open({ id, directory, name, below }: Edit): Steps {
+  private *open({ id, path, directory, name, below }: Edit): Steps {
     const origins = this.draft.state.names.get(directory)?.origins;
     if (id === undefined || id < firstPrivateId || !isDirectoryDigest(origins?.get(name)?.digest)) return;
     origins?.delete(name);
-    if (below !== undefined) yield* this.markRestored(below);
+    if (below === undefined) return;
+    yield* this.noteUncovered(path, id, below);
+    yield* this.markRestored(below);
+  }
+
+  /** Notes the base's entries that appear when a directory of the node merges with `below`. */
+  private *noteUncovered(path: string, directory: ObjectId, below: BaseObject): Steps {
+    const { draft } = this;
+    for (const { name, id } of below.directory?.visible(draft.client, 0) ?? []) {
+      const [own, child] = [entryOf(draft, directory, name), draft.base.object(id)];
+      if (own !== undefined && child !== undefined) yield* this.noteUncovered(`${path}/${name}`, own, child);
+      else if (child !== undefined) {
+        const origin = originOf(yield* baseDigest(draft.base, draft.client, child), child);
+        this.taken.push({ path: `${path}/${name}`, was: 'deletion', origin });
+      }
+    }
   }
 
   private *markRestored(top: BaseObject): Steps {
@@ -126,34 +187,26 @@ class Restorer {
     }
   }
 
-  /** Objects are moved, so a program that has one open can go on using it. */
-  private keep(path: string, id: ObjectId): void {
+  /** Objects are moved, so a program that has one open can go on using it. Returns the new path. */
+  private keep(path: string, id: ObjectId): string {
     const { draft } = this;
     this.discarded ??= this.newDiscarded();
     // The node cannot reach a name that ends in an empty tag, since that stands for the name without it.
     const names = partsOf(path).map((name) => (plainOf(name) === undefined ? name : `${plainOf(name)}.untagged`));
     const last = names.pop() ?? '';
     let directory = this.discarded.id;
-    for (const name of names) directory = entryOf(draft, directory, name) ?? this.makeDirectory(directory, name, 0o755);
+    for (const name of names)
+      directory = entryOf(draft, directory, name) ?? draft.makeDirectory(directory, name, 0o755);
     const free = firstName(last, (name) => entryOf(draft, directory, name) === undefined);
     draft.link(directory, free, id);
+    return [this.discarded.path, ...names, free].join('/');
   }
 
-  private makeDirectory(parent: ObjectId, name: string, mode: number): ObjectId {
-    const id = this.draft.newDirectory(mode);
-    this.draft.link(parent, name, id);
-    return id;
-  }
-
-  /** Only root may enter, since it can hold secrets and outdated setuid programs. */
   private newDiscarded(): { readonly id: ObjectId; readonly path: string } {
     const { draft } = this;
-    const { root } = draft.base;
-    const isUsable = (id: ObjectId | undefined) => id === undefined || draft.object(id).kind === 'directory';
-    const topName = firstName(discardedName, (name) => isUsable(entryOf(draft, root, name)));
-    const top = entryOf(draft, root, topName) ?? this.makeDirectory(root, topName, 0o700);
+    const top = makeDiscardedDirectory(draft);
     const name = firstName(draft.timeName, (each) => entryOf(draft, top, each) === undefined);
-    return { id: this.makeDirectory(top, name, 0o700), path: `/${topName}/${name}` };
+    return { id: draft.makeDirectory(top, name, 0o700), path: `/${discardedDirectoryName(draft)}/${name}` };
   }
 
   *finish(): Steps<Restored> {
@@ -168,20 +221,19 @@ class Restorer {
   private *detach(): Steps {
     const { draft, trash } = this;
     const inUse: ObjectId[] = [];
-    const discarded: ObjectId[] = [];
     const otherLinks: Edit[] = [];
     yield* walkEdits(draft, (edit) => {
-      const { id, path } = edit;
+      const { id } = edit;
       if (this.isOtherLink(edit)) otherLinks.push(edit);
       if (id === undefined || this.restored.has(id)) return false;
-      if (draft.state.names.has(id)) (isDiscardedPath(path) ? discarded : inUse).push(id);
+      if (draft.state.names.has(id)) inUse.push(id);
       return true;
     });
     for (const edit of otherLinks) yield* this.detachLink(edit);
     const trashed = trash === undefined ? [] : yield* this.directoriesAt(trash);
-    // What is in use comes first, since only that gets copies of the base's files.
+    // The trash comes last, since it gets no copies of the base's files.
     for (const directory of inUse) yield* this.detachIn(directory, true);
-    for (const directory of discarded.concat(trashed)) yield* this.detachIn(directory, false);
+    for (const directory of trashed) yield* this.detachIn(directory, false);
   }
 
   /** Returns true for a name that stays as it is, of a written file that returns under another name in the base. */
@@ -258,6 +310,18 @@ class Restorer {
     const { state, base } = this.draft;
     yield* forEach(yield* this.directoriesAt(top), (drop) => state.apply(withPath({ drop }, base)));
   }
+}
+
+/** Returns what the base had when the node changed a path, in the form that a name of the node's carries. */
+function originAt(draft: Draft, edit: Edit): Origin | undefined {
+  if (!isInPlace(edit)) return draft.state.names.get(edit.directory)?.origins?.get(edit.name);
+  const { origin = unknown, overrides } = draft.object(edit.id);
+  return originOf(origin, edit.below, overrides);
+}
+
+export function valuesOf(draft: Draft, id: ObjectId): Overrides {
+  const { mode, uid, gid } = draft.object(id);
+  return { mode, uid, gid };
 }
 
 function isEmpty(draft: Draft, directory: ObjectId): boolean {

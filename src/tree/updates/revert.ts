@@ -1,55 +1,101 @@
-// Ends conflicts: returns paths to the base's version, or accepts the node's.
+// Ends conflicts: returns paths to the base's version, undoes that, or accepts the node's version.
 import { FarmError } from '../../base/errors.ts';
-import { printable } from '../../base/printable.ts';
 import type { Steps } from '../../base/steps.ts';
 import { type Base, firstPrivateId } from '../base.ts';
 import { isDirectoryDigest, unknown } from '../digest.ts';
 import { adaptStored } from '../private/adapt.ts';
 import { type Edit, findEdits, isInPlace } from '../private/edits.ts';
 import type { ImageHistory } from '../private/infer-origins.ts';
-import { directoryOverrides, overridesAfter } from '../private/origins.ts';
+import { directoryOverrides } from '../private/origins.ts';
 import type { PrivateStore } from '../private/private-store.ts';
-import { baseAt, isAtOrBelow, objectOf, type Root, realPath } from '../private/root.ts';
+import { baseAt, isAtOrBelow, type Root, realPath } from '../private/root.ts';
 import { type Origin, permissionKeys } from '../private/rows.ts';
 import { copyOf } from '../private/snapshot.ts';
-import type { ObjectId } from '../tree.ts';
 import { compareWithBase, type TreeConflict } from './conflicts.ts';
 import { changeTreeIf, type Draft } from './draft.ts';
-import { changedPackages, type Packages } from './packages.ts';
-import { type Fate, isDiscardedPath, type Restored, restore } from './restore.ts';
+import { isRegister } from './packages.ts';
+import {
+  emptySelection,
+  filesOf,
+  isRelated,
+  type Plan,
+  planRevert,
+  refuseLockout,
+  type Selection,
+  selectConflicts,
+  shownPath,
+} from './revert-plan.ts';
+import { lastTaken, storeLastTaken, storeWaiting, waitingRecord } from './revert-records.ts';
+import { planUndo, putBack, takeBack } from './take-back.ts';
+import { outlookOf, recordOf } from './waiting.ts';
+import { isEndedBy } from './waiting-conflicts.ts';
 
-const nothing: Restored = { paths: [], keptIn: undefined };
+export interface Reverted {
+  /** The paths that change. A directory that the node made stands for its contents. */
+  readonly paths: readonly string[];
+  /** Where the node finds its versions; undefined if it had no data of its own there, or still has them in place. */
+  readonly keptIn: string | undefined;
+  /** Like `paths`, but with the contents of directories. */
+  readonly files?: readonly string[];
+  /** The paths that stay as they are, although the command may concern them. */
+  readonly left?: readonly string[];
+  /** True if nothing changes before the node's next boot. */
+  readonly waiting?: boolean;
+  /** What an undo has taken off the node's next boot. */
+  readonly cancelled?: 'revert' | 'undo';
+}
+
+const nothing: Reverted = { paths: [], keptIn: undefined };
+
+/** The base of the node's next boot. */
+export interface NextBoot {
+  readonly next: Base;
+  readonly history: ImageHistory;
+}
+
+export interface RevertOptions extends NextBoot {
+  readonly isDryRun?: boolean;
+}
+
+/** Selects among the conflicts with the base of the node's next boot. */
+export interface ConflictChoice extends RevertOptions {
+  readonly isChosen: (conflict: TreeConflict, root: Root) => boolean;
+}
+
+function* rootAtBoot(root: Root, { next, history }: NextBoot): Steps<Root> {
+  if (next === root.base) return root;
+  const copy = { ...root, base: next, state: yield* copyOf(root.state) };
+  const { state, corrections } = yield* adaptStored(copy, history);
+  state.applyAll(corrections);
+  return { ...copy, state };
+}
+
+function* chosenConflicts(atBoot: Root, { isChosen }: ConflictChoice): Steps<readonly TreeConflict[]> {
+  return (yield* compareWithBase(atBoot)).conflicts.filter((conflict) => isChosen(conflict, atBoot));
+}
 
 /**
  * Returns all changes at or below `paths` to the base's version, atomically. If a package database is among them, so are
  * its packages. Throws `private.hidden` for a path of the base whose directory the node has removed or replaced.
- * The `mountPoints` stay, because Linux unmounts what is on a directory that disappears.
  */
-export async function revertPaths(
+export function revertPaths(
   store: PrivateStore,
   paths: readonly string[],
   nowMs: number,
-  mountPoints: readonly string[] = [],
-): Promise<Restored> {
-  const restored = await changeTreeIf(store, nowMs, function* (root) {
+  options: RevertOptions & Partial<Pick<Selection, 'mountPoints'>>,
+): Promise<Reverted> {
+  return revert(store, nowMs, options, function* (root) {
     const tops = paths.map((path) => realPath(root, path));
     const edits = yield* findEdits(root, ({ path }) => tops.some((top) => isRelated(path, top)));
     for (const top of tops) refuseHidden(root, edits, top);
-    const isChanged = (edit: Edit) => !isInPlace(edit) || root.state.objects.has(edit.id);
-    if (!edits.some((edit) => isChanged(edit) && tops.some((top) => isAtOrBelow(edit.path, top)))) return undefined;
-    return (draft: Draft) => reverting(draft, tops, new Set(), mountPoints);
+    return { ...emptySelection, paths: tops, mountPoints: options.mountPoints ?? [] };
   });
-  return restored ?? nothing;
-}
-
-function isRelated(one: string, other: string): boolean {
-  return isAtOrBelow(one, other) || isAtOrBelow(other, one);
 }
 
 function refuseHidden(root: Root, edits: readonly Edit[], top: string): void {
   const hiding = edits.find((edit) => edit.path !== top && isAtOrBelow(top, edit.path) && !isInPlace(edit));
   if (hiding === undefined || baseAt(root, top) === undefined) return;
-  const [path, directory] = [top, hiding.path].map((each) => printable(Buffer.from(each, 'latin1').toString()));
+  const [path, directory] = [top, hiding.path].map(shownPath);
   throw new FarmError(
     'private.hidden',
     `the node has removed or replaced all of ${directory}, so ${path} cannot return alone`,
@@ -57,121 +103,145 @@ function refuseHidden(root: Root, edits: readonly Edit[], top: string): void {
   );
 }
 
-/** Of the paths in `permissions`, only owner and mode return, unless the node has written the file. */
-function* reverting(
-  draft: Draft,
-  tops: readonly string[],
-  permissions: ReadonlySet<string>,
-  mountPoints: readonly string[] = [],
-): Steps<Restored> {
-  const changed = yield* changedPackages(draft);
-  const packages = changed !== undefined && tops.some((top) => isRelated(top, changed.path)) ? changed : undefined;
-  const chosen = new Set(tops);
-  return yield* restore(draft, (edit): Fate => {
-    const { path } = edit;
-    if (isDiscardedPath(path)) return 'skip';
-    if (chosen.has(path) || isBelowAny(path, chosen)) return isMadeFor(draft, edit, mountPoints) ? 'inside' : 'discard';
-    if (permissions.has(path)) return permissionsFate(draft, edit);
-    return packages === undefined ? 'inside' : packageFate(draft, packages, edit);
-  });
-}
-
-/** Returns true for a directory of the node's own that is one of `mountPoints`, or leads to one. */
-function isMadeFor(root: Root, { id, below, path }: Edit, mountPoints: readonly string[]): boolean {
-  const isMade = below === undefined && id !== undefined && objectOf(root, id)?.kind === 'directory';
-  return isMade && mountPoints.some((point) => isAtOrBelow(point, path));
-}
-
-/** The base's owner and mode could disclose what the node has written to a file, or make it setuid. */
-function permissionsFate(root: Root, edit: Edit): Fate {
-  const own = edit.id === undefined ? undefined : objectOf(root, edit.id);
-  const isUnwritten = isInPlace(edit) && typeof own?.content !== 'number';
-  return own?.kind === 'directory' || isUnwritten ? 'permissions' : 'discard';
-}
-
-function isBelowAny(path: string, tops: ReadonlySet<string>): boolean {
-  for (let slash = path.indexOf('/'); slash >= 0; slash = path.indexOf('/', slash + 1))
-    if (tops.has(path.slice(0, slash))) return true;
-  return false;
-}
-
-/** Like dpkg, this leaves a package's directory in place while it has other files, such as a daemon's data. */
-function packageFate(root: Root, packages: Packages, edit: Edit): Fate {
-  if (!packages.has(edit)) return 'inside';
-  const isDirectory = edit.id !== undefined && objectOf(root, edit.id)?.kind === 'directory';
-  if (!isDirectory || packages.isDatabase(edit.path)) return 'discard';
-  if (isInPlace(edit)) return 'inside';
-  return edit.below === undefined ? 'prune' : 'open';
-}
-
-/** Selects among the conflicts with the base of the node's next boot. */
-export interface ConflictChoice {
-  readonly next: Base;
-  readonly history: ImageHistory;
-  readonly isChosen: (conflict: TreeConflict, root: Root) => boolean;
-}
-
-function* chosenConflicts(root: Root, { next, history, isChosen }: ConflictChoice): Steps<readonly TreeConflict[]> {
-  const copy = { ...root, base: next, state: yield* copyOf(root.state) };
-  const { state, corrections } = yield* adaptStored(copy, history);
-  state.applyAll(corrections);
-  const adapted = { ...copy, state };
-  return (yield* compareWithBase(adapted)).conflicts.filter((conflict) => isChosen(conflict, adapted));
-}
-
-export interface Reverted extends Restored {
-  /** The directories whose conflict remains, because they take an owner only from the image that the node has booted. */
-  readonly postponed?: readonly string[];
-}
-
 /** Reverts only what is in conflict. Of a directory whose owner is, the contents stay. */
-export async function revertConflicts(store: PrivateStore, choice: ConflictChoice, nowMs: number): Promise<Reverted> {
-  const restored = await changeTreeIf(store, nowMs, function* (root) {
-    const conflicts = yield* chosenConflicts(root, choice);
-    return conflicts.length === 0 ? undefined : (draft: Draft) => revertingConflicts(draft, conflicts, choice.next);
+export function revertConflicts(store: PrivateStore, choice: ConflictChoice, nowMs: number): Promise<Reverted> {
+  return revert(store, nowMs, choice, function* (_root, atBoot) {
+    return selectConflicts(atBoot, yield* chosenConflicts(atBoot, choice));
   });
-  return restored ?? nothing;
 }
 
-function* revertingConflicts(draft: Draft, conflicts: readonly TreeConflict[], next: Base): Steps<Reverted> {
-  const ofPermissions = conflicts.flatMap(({ node, parts }) => (node === 'owner' || node === 'mode' ? parts : []));
-  const inPlace = new Set(ofPermissions.filter(({ edit }) => isInPlace(edit)).map(({ edit }) => edit.path));
-  const hidden = new Map(ofPermissions.filter(({ edit }) => !isInPlace(edit)).map(({ edit, now }) => [edit.path, now]));
-  // The next image may give its accounts other ids, and the boot would translate an owner of that image once more.
-  const isBooted = next.version === draft.base.version;
-  const replaced = new Set<string>();
-  for (const edit of yield* findEdits(draft, ({ path }) => hidden.has(path))) {
-    const now = hidden.get(edit.path);
-    const own = edit.id === undefined ? undefined : objectOf(draft, edit.id);
-    if (now === undefined || !isDirectoryDigest(now.digest) || own?.kind !== 'directory') continue;
-    replaced.add(edit.path);
-    if (isBooted) takePermissions(draft, own.id, edit, now);
-  }
-  const tops = conflicts
-    .map(({ path }) => path.replace(/^\/$/, ''))
-    .filter((path) => !inPlace.has(path) && !replaced.has(path));
-  const { paths, keptIn } = yield* reverting(draft, tops, inPlace);
-  if (isBooted || replaced.size === 0) return { paths: [...paths, ...replaced].sort(), keptIn };
-  return { paths, keptIn, postponed: [...replaced].sort() };
+/** Throws `private.lockout` and `private.waiting`. */
+async function revert(
+  store: PrivateStore,
+  nowMs: number,
+  options: RevertOptions,
+  select: (root: Root, atBoot: Root) => Steps<Selection>,
+): Promise<Reverted> {
+  let shown = nothing;
+  const keptIn = await changeTreeIf(store, nowMs, function* (root) {
+    const atBoot = yield* rootAtBoot(root, options);
+    const selection = yield* select(root, atBoot);
+    const later = yield* planRevert(atBoot, selection);
+    // An owner of the next image means nothing among the accounts of the booted one.
+    const takesOwners = selection.directories.length > 0 && atBoot.base.version !== root.base.version;
+    const { outcome, change } =
+      later.needsBoot || takesOwners
+        ? yield* waitingRevert(atBoot, selection)
+        : yield* immediateRevert(root, { ...selection, paths: [...selection.paths, ...later.forLogins] });
+    shown = outcome;
+    return options.isDryRun === true || outcome.paths.length === 0 ? undefined : change;
+  });
+  return { ...shown, keptIn };
 }
 
-/** Copies owner and mode from a directory of the base to the one that hides it. */
-function takePermissions(draft: Draft, id: ObjectId, { directory, name }: Edit, now: Origin): void {
-  const own = draft.object(id);
-  const { mode = own.mode, uid = own.uid, gid = own.gid } = now;
-  const wanted = { mode, uid, gid };
-  draft.put({ ...own, ...wanted, overrides: overridesAfter(own, wanted, draft.base.object(id)) });
-  draft.state.names.get(directory)?.setOrigin(name, now);
+interface Intent {
+  readonly outcome: Reverted;
+  /** Returns the directory that has the node's versions. */
+  readonly change: (draft: Draft) => Steps<string | undefined>;
 }
 
-/** Accepts the node's versions, until the base changes them again. Returns the paths of the conflicts. */
+function* immediateRevert(root: Root, selection: Selection): Steps<Intent> {
+  const plan = yield* planRevert(root, selection);
+  refuseLockout(plan);
+  return { outcome: outcomeOf(root, plan), change: (draft) => takeBack(draft, plan.steps) };
+}
+
+/** The revert joins one that waits already, and the outcome shows both. */
+function* waitingRevert(atBoot: Root, asked: Selection): Steps<Intent> {
+  const earlier = yield* waitingRecord(atBoot);
+  if (earlier?.undo !== undefined && earlier.lapsed === undefined) throw waitingError(atBoot, 'an undo');
+  const joined = (key: keyof Selection) => [...new Set([...(earlier?.revert?.selection[key] ?? []), ...asked[key]])];
+  const selection = {
+    paths: joined('paths'),
+    permissions: joined('permissions'),
+    directories: joined('directories'),
+    mountPoints: joined('mountPoints'),
+  };
+  const plan = yield* planRevert(atBoot, selection);
+  refuseLockout(plan);
+  return {
+    outcome: { ...outcomeOf(atBoot, plan), waiting: true },
+    change: function* (draft) {
+      yield* storeWaiting(draft, yield* recordOf(atBoot, selection, plan));
+      return undefined;
+    },
+  };
+}
+
+function waitingError({ client }: Root, what: string): FarmError {
+  return new FarmError(
+    'private.waiting',
+    `${what} waits for the node's next boot`,
+    `restart the node first, or cancel that: farm private undo ${client.host}`,
+  );
+}
+
+function outcomeOf(root: Root, plan: Plan): Reverted {
+  const paths = [...plan.steps.keys()].map((path) => path || '/').sort();
+  const files = filesOf(root, plan);
+  return {
+    paths,
+    keptIn: undefined,
+    ...(files.length > paths.length && { files }),
+    ...(plan.left.length > 0 && { left: plan.left }),
+  };
+}
+
+/**
+ * Cancels what waits for the node's next boot, or else puts back what the last revert took. A path that the node has
+ * changed since stays as it is. Throws `private.overtaken` if the packages or accounts are among those.
+ */
+export async function undoRevert(store: PrivateStore, nowMs: number): Promise<Reverted> {
+  const undone = await changeTreeIf<Reverted>(store, nowMs, function* (root) {
+    const waiting = yield* waitingRecord(root);
+    if (waiting !== undefined)
+      return function* (draft) {
+        yield* storeWaiting(draft, undefined);
+        const paths = (waiting.revert?.shown ?? waiting.undo ?? []).map(({ path }) => path || '/').sort();
+        return { paths, keptIn: undefined, cancelled: waiting.undo === undefined ? 'revert' : 'undo' };
+      };
+    const taken = yield* lastTaken(root);
+    if (taken === undefined) return undefined;
+    const plan = yield* planUndo(root, taken);
+    refuseOvertaken(plan.left.find(isRegister));
+    const paths = plan.returning.map(({ path }) => path || '/');
+    const outcome = { paths, keptIn: undefined, ...(plan.left.length > 0 && { left: plan.left }) };
+    return function* (draft) {
+      if (paths.some(isRegister)) {
+        yield* storeWaiting(draft, { undo: taken });
+        return { ...outcome, waiting: true };
+      }
+      yield* putBack(draft, plan);
+      yield* storeLastTaken(draft, undefined);
+      return outcome;
+    };
+  });
+  return undone ?? nothing;
+}
+
+function refuseOvertaken(path: string | undefined): void {
+  if (path === undefined) return;
+  throw new FarmError(
+    'private.overtaken',
+    `the revert cannot be undone, because the node has changed ${path} since, or deleted its earlier version`,
+    'on the node, copy the files that you need from /.farm-discarded',
+  );
+}
+
+/**
+ * Accepts the node's versions, until the base changes them again. Returns the paths of the conflicts.
+ * Leaves out those that a waiting revert ends, and throws `private.waiting` if there are no others.
+ */
 export async function keepConflicts(
   store: PrivateStore,
   choice: ConflictChoice,
   nowMs: number,
 ): Promise<readonly string[]> {
   const kept = await changeTreeIf(store, nowMs, function* (root) {
-    const conflicts = yield* chosenConflicts(root, choice);
+    const atBoot = yield* rootAtBoot(root, choice);
+    const [chosen, outlook] = [yield* chosenConflicts(atBoot, choice), yield* outlookOf(atBoot)];
+    const conflicts = chosen.filter((conflict) => !isEndedBy(outlook, conflict));
+    if (conflicts.length === 0 && chosen.length > 0) throw waitingError(root, 'a revert of that');
     if (conflicts.length === 0) return undefined;
     const accepted = new Map(conflicts.flatMap(({ parts }) => parts.map(({ edit, now }) => [edit.path, now] as const)));
     return function* (draft: Draft) {

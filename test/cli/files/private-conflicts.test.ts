@@ -1,4 +1,4 @@
-// farm private conflicts, revert and keep, and the key forget, on a farm whose nodes have written through its views.
+// farm private conflicts, revert, undo and keep, and the key forget, on a farm whose nodes have written through its views.
 import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -22,11 +22,10 @@ import { runCommand } from '../../support/run-command.ts';
 let directory: string;
 const farm = (...words: string[]) => runCommand(privateCommand(), directory, ['private', ...words]);
 const status = (version: string) => `Package: libssl3\nStatus: install ok installed\nVersion: ${version}\n`;
-const publish = (text: string, modeOfDb = 0o755) =>
+const publish = (text: string) =>
   makeImage(join(directory, 'images'), {
     name: 'debian-13',
     files: { 'etc/motd': `${text}\n`, 'var/lib/dpkg/status': status(text), 'var/log/boot': text },
-    directories: { db: modeOfDb },
     built: Date.now(),
   });
 
@@ -94,42 +93,61 @@ it('conflicts are folded by node, and their differences are safe to print', asyn
   ]);
 });
 
+it('a dry run and the differences name every file, and change nothing', async () => {
+  await boot('n2', async (tree) => {
+    const made = await tree.create(tree.root, 'made', { kind: 'directory' }, {});
+    for (let count = 0; count < 30; count++) await tree.create(made, `file-${count}`, { kind: 'file' }, {});
+  });
+  const { stdout: before } = await farm('conflicts', '--diff');
+  expect(before).toContain('a revert takes back:\n  /var/lib/dpkg/status\n');
+  expect((await farm('revert', 'n1', '--conflicts', '--dry-run')).stdout).toBe(
+    'n1: would revert 2 paths at the next boot\n  /etc/motd\n  /var/lib/dpkg/status\n',
+  );
+  expect((await farm('revert', 'n2', '/made', '--dry-run')).stdout.match(/^ {2}\/made/gm)).toHaveLength(31);
+  expect([(await farm('conflicts', '--diff')).stdout, (await farm('undo', 'all')).stdout]).toEqual([
+    before,
+    'n[1-3]: nothing to undo\n',
+  ]);
+});
+
 it('revert and keep end them without a server, and a second run changes nothing', async () => {
   expect((await farm('keep', 'n2', '/etc/motd')).stdout).toBe('n2: kept 1 path\n  /etc/motd\n');
-  const [n1, ...others] = JSON.parse((await farm('revert', 'all', '--conflicts', '--json')).stdout);
-  expect([n1.paths, others]).toEqual([
-    ['/etc/motd', '/var/lib/dpkg/status'],
-    [
-      { node: 'n2', paths: [] },
-      { node: 'n3', paths: [] },
-    ],
+  expect(JSON.parse((await farm('revert', 'all', '--conflicts', '--json')).stdout)).toEqual([
+    { node: 'n1', paths: ['/etc/motd', '/var/lib/dpkg/status'], waiting: true },
+    { node: 'n2', paths: [] },
+    { node: 'n3', paths: [] },
   ]);
+  expect((await farm('conflicts')).stdout).toMatch(/^n1 +\/var\/lib\/dpkg +waits for a restart/m);
+  expect(await boot('n1', (tree) => read(tree, '/etc/motd'))).toBe('3\n');
   expect((await farm('revert', 'all', '--conflicts')).stdout).toBe('n[1-3]: nothing to revert\n');
   expect((await farm('conflicts')).stdout).toBe('No conflicts.\n');
-  const versions = async (tree: Tree) => [await read(tree, '/etc/motd'), await read(tree, `${n1.keptIn}/etc/motd`)];
-  expect(await boot('n1', versions)).toEqual(['3\n', 'mine\x1b[2J\n']);
   expect(await boot('n2', (tree) => read(tree, '/etc/motd'))).toBe('mine\x1b[2J\n');
 });
 
-it('says which nodes get the update only at their next boot', async () => {
-  await boot('n2', (tree) => read(tree, '/etc/motd'));
+it('undo cancels a waiting revert, and puts back what one has taken', async () => {
+  const { stdout: conflicts } = await farm('conflicts');
   expect((await farm('revert', 'all', '--conflicts')).stderr).toBe(
-    "note: n1: the new image's files take effect at the next boot\n",
+    "note: n2: the new image's files take effect at the next boot\n" +
+      'note: nothing changes until you restart n1; to cancel, run: farm private undo n1\n',
   );
+  expect((await farm('undo', 'n[1-2]')).stdout).toBe(
+    'n1: cancelled the revert that was to happen at a boot\nn2: put back 1 path\n  /etc/motd\n',
+  );
+  for (const name of ['n1', 'n2']) expect(await boot(name, (tree) => read(tree, '/etc/motd'))).toBe('mine\x1b[2J\n');
+  expect((await farm('conflicts')).stdout).toBe(conflicts);
 });
 
-it('names a directory that can be reverted only after the boot', async () => {
-  await boot('n2', async (tree) => {
-    await tree.removeDirectory(tree.root, 'db');
-    await tree.create(tree.root, 'db', { kind: 'directory' }, { mode: 0o755, uid: 0, gid: 0 });
+it('a revert without a conflict is shown while it waits, and when a later change has stopped it', async () => {
+  const install = (tree: Tree, version: string) => write(tree, '/var/lib/dpkg/status', status(version));
+  const shown = async () => (await farm('conflicts', 'n3')).stdout;
+  await boot('n3', async (tree, views) => {
+    await install(tree, '4');
+    await views.changeTree({ node: 'n3', action: 'revert', paths: ['/var/lib/dpkg'], onlyConflicts: false });
+    expect(await shown()).toMatch(/^n3 +\/var\/lib\/dpkg\/status +waits for a restart +unchanged$/m);
+    await install(tree, '5');
   });
-  await publish('3', 0o700);
-  const revert = async () => (await farm('revert', 'n2', '/db', '--conflicts')).stdout;
-  expect(await revert()).toBe(
-    'n2: left 1 path in conflict; repeat the command after the node has booted the new image\n  /db\n',
-  );
-  await boot('n2', (tree) => read(tree, '/etc/motd'));
-  expect(await revert()).toBe('n2: reverted 1 path\n  /db\n');
+  expect(await boot('n3', (tree) => read(tree, '/var/lib/dpkg/status'))).toBe(status('5'));
+  expect(await shown()).toMatch(/^n3 +\/var\/lib\/dpkg\/status +changed after a revert/m);
 });
 
 it('a server reverts on a running node, and on one that is off', async () => {

@@ -31,6 +31,7 @@ describe('after a power failure has lost the data of', () => {
     rmSync(contentFile('/etc/passwd'));
     await node.boot(imageOf({ '/etc/passwd': 'two' }));
     await node.revertConflicts();
+    await node.boot();
     expect(await node.text('/etc/passwd')).toBe('two');
   });
 

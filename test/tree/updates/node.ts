@@ -13,7 +13,14 @@ import { readPrivateOver } from '../../../src/tree/private/read-private.ts';
 import { type AttributeChange, type ObjectId, TreeError } from '../../../src/tree/tree.ts';
 import { compareWithBase } from '../../../src/tree/updates/conflicts.ts';
 import { forgetChanges } from '../../../src/tree/updates/forget.ts';
-import { type ConflictChoice, keepConflicts, revertConflicts, revertPaths } from '../../../src/tree/updates/revert.ts';
+import {
+  type ConflictChoice,
+  keepConflicts,
+  revertConflicts,
+  revertPaths,
+  undoRevert,
+} from '../../../src/tree/updates/revert.ts';
+import { carryOutWaiting } from '../../../src/tree/updates/waiting.ts';
 import { client, temporaryDirectory, testDisk } from '../fixtures.ts';
 
 /** A directory has no text. A text of `-> target` is a symlink. */
@@ -113,6 +120,7 @@ export class TestNode {
 
   async boot(base = this.store.base, except?: readonly string[]): Promise<string | undefined> {
     await this.open(base);
+    await carryOutWaiting(this.store, this.tick());
     return forgetChanges(this.store, except, this.tick());
   }
 
@@ -215,7 +223,11 @@ export class TestNode {
   }
 
   revert(...paths: readonly string[]): ReturnType<typeof revertPaths> {
-    return revertPaths(this.store, paths, this.tick());
+    return revertPaths(this.store, paths, this.tick(), { next: this.store.base, history: this.history });
+  }
+
+  undo(): ReturnType<typeof undoRevert> {
+    return undoRevert(this.store, this.tick());
   }
 
   private choice(top: string, next: Base): ConflictChoice {

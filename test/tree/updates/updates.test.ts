@@ -52,6 +52,7 @@ describe('system accounts', () => {
     await node.boot(imageOf(withIds(102, 101)));
     expect([owners('/var/lib/munge/seed'), node.conflicts()]).toEqual([[100], ['/etc/passwd changed changed']]);
     await node.revertConflicts();
+    await node.boot();
     expect(owners('/var/lib/munge', '/var/lib/munge/seed')).toEqual([102, 102]);
   });
 });
@@ -150,7 +151,11 @@ describe('under a running node', () => {
     for (const path of ['/net', '/net/data', '/other']) await node.mkdir(path);
     await node.write('/net/notes', 'mine');
     const id = node.id('/net/data');
-    const { paths } = await revertPaths(node.store, ['/'], node.nowMs, ['/net/data']);
+    const { paths } = await revertPaths(node.store, ['/'], node.nowMs, {
+      next: node.store.base,
+      history: node.history,
+      mountPoints: ['/net/data'],
+    });
     expect([paths, node.id('/net/data')]).toEqual([['/net/notes', '/other'], id]);
   });
 
@@ -163,10 +168,7 @@ describe('under a running node', () => {
       await (how === 'made anew' ? node.mkdir('/db') : node.rename('/other', '/db'));
       await node.write('/db/data', 'data');
       const next = imageOf(layoutWith(101));
-      expect(await node.revertConflicts('', next)).toEqual({ paths: [], keptIn: undefined, postponed: ['/db'] });
-      await node.boot(next);
-      expect(node.conflicts(next)).toEqual(['/db owner changed']);
-      expect(await node.revertConflicts('', next)).toEqual({ paths: ['/db'], keptIn: undefined });
+      expect(await node.revertConflicts('', next)).toEqual({ paths: ['/db'], keptIn: undefined, waiting: true });
       await node.boot(next);
       await node.open();
       expect(node.conflicts()).toEqual([]);
@@ -188,8 +190,7 @@ describe('under a running node', () => {
     await node.revertConflicts('', next);
     expect((await node.items()).get('/db')).toMatchObject({ uid: 100, mode: 0o755 });
     await node.boot(next);
-    expect(node.conflicts()).toEqual(['/db mode changed']);
-    await node.revertConflicts();
+    expect(node.conflicts()).toEqual([]);
     expect((await node.items()).get('/db')).toMatchObject({ uid: 101, mode: 0o700 });
   });
 
@@ -273,6 +274,7 @@ describe('packages', () => {
       await install();
       await node.boot(imageOf(image('3')));
       await node.revert(path);
+      await node.boot();
       const clean = await TestNode.booted(image('3'));
       const own = node.paths().filter((each) => !each.startsWith('/.farm-discarded') && !clean.has(each));
       await clean.close();

@@ -1,0 +1,171 @@
+// Carries out the plan of a revert on a draft, and puts back what one has taken.
+import type { Steps } from '../../base/steps.ts';
+import type { BaseObject } from '../base.ts';
+import { baseDigest } from '../digest.ts';
+import { type Edit, findEdits } from '../private/edits.ts';
+import { originOf, overridesAfter, plainDirectory } from '../private/origins.ts';
+import { withPath } from '../private/rebase.ts';
+import { baseAt, baseEntry, entryOf, idAt, objectOf, partsOf, type Root } from '../private/root.ts';
+import { type Overrides, permissionKeys } from '../private/rows.ts';
+import type { ObjectId } from '../tree.ts';
+import { bothVersions } from './dpkg-records.ts';
+import type { Draft } from './draft.ts';
+import { isWithin } from './references.ts';
+import { isChange, isDiscardedPath, restore, type Taken, valuesOf } from './restore.ts';
+import type { Plan } from './revert-plan.ts';
+import { storeLastTaken, type TakenRecord } from './revert-records.ts';
+
+/** Records what it takes, for an undo. Returns the directory that has the node's versions, if there are any. */
+export function* takeBack(draft: Draft, steps: Plan['steps']): Steps<string | undefined> {
+  const [users, groups] = [yield* accountsIn(draft, '/etc/passwd'), yield* accountsIn(draft, '/etc/group')];
+  const taken: Taken[] = [];
+  for (const { edit, fate } of steps.values()) if (fate === 'adopt') yield* adoptPermissions(draft, edit, taken);
+  const fateOf = ({ path }: Edit) => {
+    const fate = steps.get(path)?.fate ?? 'inside';
+    return fate === 'adopt' ? 'inside' : fate;
+  };
+  const { keptIn } = yield* restore(draft, fateOf, taken);
+  const named = taken.map((each) => ({
+    ...each,
+    user: users.find(({ id }) => id === each.values?.uid)?.name,
+    group: groups.find(({ id }) => id === each.values?.gid)?.name,
+  }));
+  yield* storeLastTaken(draft, named);
+  return keptIn;
+}
+
+function* accountsIn(root: Root, path: string): Steps<readonly { readonly name: string; readonly id: number }[]> {
+  const lines = (yield* bothVersions(root, path)).own.map((line) => line.split(':'));
+  return lines.map(([name = '', , id]) => ({ name, id: Number.parseInt(id ?? '', 10) }));
+}
+
+/** Copies owner and mode from a directory of the base to the one that hides it. */
+function* adoptPermissions(draft: Draft, { id, path, directory, name, below }: Edit, taken: Taken[]): Steps {
+  if (id === undefined || below?.kind !== 'directory') return;
+  const names = draft.state.names.get(directory);
+  const { overrides } = draft.object(id);
+  taken.push({ path, was: 'permissions', values: valuesOf(draft, id), overrides, origin: names?.origins?.get(name) });
+  names?.setOrigin(name, originOf(yield* baseDigest(draft.base, draft.client, below), below));
+  draft.afterRenumbering.push(() => {
+    const [own, wanted] = [draft.object(id), { mode: below.mode, uid: below.uid, gid: below.gid }];
+    draft.put({ ...own, ...wanted, overrides: overridesAfter(own, wanted, draft.base.object(id)) });
+  });
+}
+
+export interface UndoPlan {
+  /** Sorted by path, so that a directory comes before its contents. */
+  readonly returning: readonly TakenRecord[];
+  /** The paths that the node has changed again, or whose earlier version it has deleted. */
+  readonly left: readonly string[];
+}
+
+export function* planUndo(root: Root, taken: readonly TakenRecord[]): Steps<UndoPlan> {
+  const changed = yield* findEdits(root, (edit) => !isDiscardedPath(edit.path) && isChange(root, edit));
+  const atOrAbove = new Set(changed.flatMap(({ path }) => [path, ...ancestorsOf(path)]));
+  const isDirectory = ({ id }: Edit) => id !== undefined && objectOf(root, id)?.kind === 'directory';
+  const withoutContents = new Set(changed.filter((edit) => !isDirectory(edit)).map(({ path }) => path));
+  const mayReturn = ({ path, was, keptAs }: TakenRecord): boolean => {
+    if (isDiscardedPath(path) || isWithin(path, withoutContents)) return false;
+    if (was === 'permissions') return hasRevertedPermissions(root, path);
+    if (path === '' || ancestorsOf(path).some((each) => kindAt(root, each) === 'other')) return false;
+    if (was === 'directory') return true;
+    return !atOrAbove.has(path) && (was === 'deletion' || keptEntry(root, keptAs) !== undefined);
+  };
+  const sorted = [...taken].sort((one, other) => (one.path < other.path ? -1 : 1));
+  const returning = new Set(sorted.filter(mayReturn));
+  return { returning: [...returning], left: sorted.filter((each) => !returning.has(each)).map(({ path }) => path) };
+}
+
+function ancestorsOf(path: string): readonly string[] {
+  return [...path.matchAll(/\//g)].map(({ index }) => path.slice(0, index));
+}
+
+function kindAt(root: Root, path: string): 'directory' | 'other' | undefined {
+  const id = idAt(root, path);
+  return id === undefined ? undefined : objectOf(root, id)?.kind === 'directory' ? 'directory' : 'other';
+}
+
+function hasRevertedPermissions(root: Root, path: string): boolean {
+  const [id, below] = [idAt(root, path), baseAt(root, path)];
+  if (id === undefined) return false;
+  const own = root.state.objects.get(id);
+  if (own === undefined) return true;
+  return permissionKeys.every((key) => (below ? own[key] === below[key] : own.overrides?.[key] === undefined));
+}
+
+function keptEntry(root: Root, keptAs = '') {
+  const slash = keptAs.lastIndexOf('/');
+  const [directory, name] = [idAt(root, keptAs.slice(0, slash)), keptAs.slice(slash + 1)];
+  if (slash <= 0 || !isDiscardedPath(keptAs) || directory === undefined) return undefined;
+  const entry = root.state.names.get(directory)?.get(name);
+  return entry === undefined || entry === 'whiteout' ? undefined : { directory, name, id: entry.id };
+}
+
+export function* putBack(draft: Draft, { returning }: UndoPlan): Steps {
+  const withValues: (readonly [ObjectId, TakenRecord])[] = [];
+  for (const record of returning) {
+    const id = yield* puttingBack(draft, record);
+    if (id !== undefined) withValues.push([id, record]);
+    yield;
+  }
+  const [users, groups] = [yield* accountsIn(draft, '/etc/passwd'), yield* accountsIn(draft, '/etc/group')];
+  draft.afterRenumbering.push(() => {
+    for (const [id, { values, overrides, user, group }] of withValues) {
+      const own = draft.object(id);
+      const uid = users.find(({ name }) => name === user)?.id ?? values?.uid ?? own.uid;
+      const gid = groups.find(({ name }) => name === group)?.id ?? values?.gid ?? own.gid;
+      draft.put({ ...own, mode: values?.mode ?? own.mode, uid, gid, overrides: overrides && defined(overrides) });
+    }
+  });
+}
+
+function defined(values: Readonly<Partial<Record<keyof Overrides, number | undefined>>>): Overrides {
+  return Object.fromEntries(permissionKeys.flatMap((key) => (values[key] === undefined ? [] : [[key, values[key]]])));
+}
+
+/** Returns the object that must still get the record's owner and mode. */
+function* puttingBack(draft: Draft, record: TakenRecord): Steps<ObjectId | undefined> {
+  const { path, was } = record;
+  const origin = record.origin && { digest: record.origin.digest, ...defined(record.origin) };
+  const names = [...partsOf(path)];
+  const name = names.pop() ?? '';
+  if (was === 'deletion' && idAt(draft, path) === undefined) return undefined;
+  const directory = makeDirectories(draft, names);
+  if (directory === undefined) return undefined;
+  if (was === 'permissions') {
+    if (draft.state.names.get(directory)?.has(name)) draft.state.names.get(directory)?.setOrigin(name, origin);
+    return idAt(draft, path);
+  }
+  if (was === 'directory' && kindAt(draft, path) === 'directory') return undefined;
+  const kept = keptEntry(draft, record.keptAs);
+  if (draft.state.names.get(directory)?.has(name) || (was === 'object' && kept === undefined)) return undefined;
+  const below = baseEntry(draft, directory, name);
+  if (below !== undefined && below.id !== kept?.id) yield* dropDirectories(draft, below);
+  if (was === 'deletion') return void draft.hide(directory, name, origin);
+  if (kept !== undefined) draft.unname(kept.directory, kept.name);
+  const id = kept?.id ?? draft.newDirectory(plainDirectory.mode);
+  draft.link(directory, name, id);
+  draft.state.names.get(directory)?.setOrigin(name, origin);
+  return kept === undefined ? id : undefined;
+}
+
+/** Works like `mkdir -p`, since the image may have lost a directory. Returns undefined if a file is in the way. */
+function makeDirectories(draft: Draft, names: readonly string[]): ObjectId | undefined {
+  let directory = draft.base.root;
+  for (const name of names) {
+    directory = entryOf(draft, directory, name) ?? draft.makeDirectory(directory, name, plainDirectory.mode);
+    if (draft.object(directory).kind !== 'directory') return undefined;
+  }
+  return directory;
+}
+
+/** Removes the base's directories as `rm -r` would. Their files follow when the draft's links are counted. */
+function* dropDirectories(draft: Draft, top: BaseObject): Steps {
+  if (top.directory === undefined) return;
+  for (const { id } of top.directory.raw.values()) {
+    const child = draft.base.object(id);
+    if (child !== undefined) yield* dropDirectories(draft, child);
+  }
+  draft.state.apply(withPath({ drop: top.id }, draft.base));
+  yield;
+}
