@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type RootFiles, resolveFileInRoot } from '../root/links.ts';
+import { isAtLeast } from '../versions.ts';
 
 /** The values of the options that are set, by their names without `CONFIG_`. Strings have lost their quotes. */
 export type KernelConfig = ReadonlyMap<string, string>;
@@ -47,7 +48,7 @@ export function kernelCompressions(
   release: string,
   config: KernelConfig | undefined,
 ): KernelCompression[] {
-  const isRecent = release.localeCompare(firstWithZstd, 'en', { numeric: true }) >= 0;
+  const isRecent = isAtLeast(release, firstWithZstd);
   const isUsual = (compression: KernelCompression): boolean => isRecent || compression !== 'zstd';
   return compressionOptions
     .filter((each) => (config === undefined ? isUsual(each.compression) : config.get(each[use]) === 'y'))

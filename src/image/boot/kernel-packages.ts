@@ -2,7 +2,9 @@
 
 import { FarmError } from '../../base/errors.ts';
 import { didYouMean } from '../../base/validation-errors.ts';
+import { compareVersions } from '../versions.ts';
 
+const prefix = 'linux-image-';
 /** Names without a digit after `linux-image-` are metapackages, including Ubuntu's `linux-image-generic-6.8`. */
 const versionedKernelPattern = /^linux-image-[0-9]/;
 
@@ -11,7 +13,7 @@ export function noSuchKernel(suite: string, kernel: string, known: readonly stri
   const metapackages = packages.filter((name) => !versionedKernelPattern.test(name)).sort();
   const versions = packages
     .filter((name) => versionedKernelPattern.test(name))
-    .sort((a, b) => b.localeCompare(a, 'en', { numeric: true }));
+    .sort((a, b) => compareVersions(b.slice(prefix.length), a.slice(prefix.length)));
   const [newest] = versions;
   const more =
     newest === undefined

@@ -2,6 +2,7 @@
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { FarmError } from '../../base/errors.ts';
 import { type RootFiles, resolveFileInRoot } from '../root/links.ts';
+import { compareVersions } from '../versions.ts';
 
 export interface RootKernel {
   readonly release: string;
@@ -34,7 +35,7 @@ export function chooseKernel(files: RootFiles, wanted: string | undefined, relea
   const newestFirst = kernels.flatMap(({ modules, ...kernel }) =>
     modules === undefined ? [] : [{ ...kernel, modules }],
   );
-  newestFirst.sort((a, b) => b.release.localeCompare(a.release, 'en', { numeric: true }));
+  newestFirst.sort((a, b) => compareVersions(b.release, a.release));
   const chosen = newestFirst.find(({ release }) => wanted === undefined || release === wanted);
   if (chosen !== undefined) return chosen;
   const bare = kernels.filter(({ modules }) => modules === undefined).map(({ release }) => release);

@@ -1,4 +1,5 @@
 // Packs a root into one squashfs file by mksquashfs(1), with all owners, modes, devices and attributes.
+
 import { createReadStream, rmSync, writeFileSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
@@ -8,6 +9,7 @@ import { installHint, run, startProgram } from '../../base/processes.ts';
 import type { ExtendedAttributes } from '../formats/extended-attributes.ts';
 import type { ManifestEntry } from '../formats/mtree.ts';
 import { type TarEntry, tarEnd, tarHead, tarPadding } from '../formats/tar.ts';
+import { isAtLeast } from '../versions.ts';
 import { pseudoFile } from './pseudo-file.ts';
 
 export interface SquashOptions {
@@ -39,10 +41,6 @@ const blockArgs = ['-b', '262144'];
 
 /** Earlier versions of mksquashfs pack only directories. */
 const firstWithTar = '4.5';
-
-function isAtLeast(version: string, oldest: string): boolean {
-  return version.localeCompare(oldest, 'en', { numeric: true }) >= 0;
-}
 
 /** squashfs cannot store ACLs (`system.`). */
 const supportedAttribute = /^(user|trusted|security)\./;

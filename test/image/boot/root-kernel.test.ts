@@ -156,3 +156,9 @@ describe('a root on the disk', () => {
     },
   );
 });
+
+it('an updated EL8 root boots its update, although it still has its first kernel', () => {
+  const releases = ['4.18.0-553.el8_10.x86_64', '4.18.0-553.92.1.el8_10.x86_64', '4.18.0-553.5.1.el8_10.x86_64'];
+  const root = files(...releases.flatMap((each) => [`boot/vmlinuz-${each}`, `usr/lib/modules/${each}/modules.dep`]));
+  expect(chooseKernel(root, undefined, silent).release).toBe('4.18.0-553.92.1.el8_10.x86_64');
+});
