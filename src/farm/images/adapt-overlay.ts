@@ -5,6 +5,7 @@ import type { RootView } from '../../image/fitting/root-view.ts';
 import * as traits from '../../image/fitting/traits.ts';
 import type { OverlayFile } from '../../tree/graft.ts';
 import { adaptRootKeys } from './adapt-root-keys.ts';
+import { treatFarmUsersAsLocal } from './pam-stack.ts';
 
 type Files = readonly OverlayFile[];
 
@@ -36,7 +37,9 @@ export function adaptOverlay(files: Files, root: RootView, isOwn: (file: Overlay
   const taken = new Set(files.filter((file) => isOwn(file) || file.isPrepended !== true).map(({ path }) => path));
   const added = additions.flatMap((add) => add({ root, builtin, paths })).filter(({ path }) => !taken.has(path));
   const changes = [runtimePerl(root), readableHostKey(root, paths)].filter((change) => change !== undefined);
-  const changed = files.map((file) => (isOwn(file) ? file : changes.reduce((done, change) => change(done), file)));
+  const replaced = new Set(added.map(({ path }) => path));
+  const kept = files.filter(({ path }) => !replaced.has(path));
+  const changed = kept.map((file) => (isOwn(file) ? file : changes.reduce((done, change) => change(done), file)));
   return adaptRootKeys([...changed, ...added], root, isOwn);
 }
 
@@ -78,15 +81,25 @@ function readableHostKey(root: RootView, paths: readonly string[]): ((file: Over
   return (file) => (file.path.startsWith('etc/ssh/ssh_host_ed25519_key$$') ? { ...file, gid, mode: 0o640 } : file);
 }
 
-/** The lines that are prepended to a missing /etc/pam.d/common-TYPE go into the files that take its place. */
+/**
+ * The lines that are prepended to a missing /etc/pam.d/common-TYPE go into the files that take its place. A file that
+ * checks passwords must also let pam_unix check those of farm's users.
+ */
 function pamHooks({ root, builtin }: Context): Files {
   const hooks = new Map<string, string>();
   for (const file of builtin.filter(({ isPrepended }) => isPrepended)) {
     const [, type] = /^etc\/pam\.d\/common-(\w+)$/.exec(file.path) ?? [];
-    if (type === undefined || root.has(file.path)) continue;
+    if (type === undefined) continue;
     for (const path of traits.pamFiles(root, type)) hooks.set(path, (hooks.get(path) ?? '') + textOf(file));
   }
-  return [...hooks].flatMap(([path, lines]) => edited(root, path, (text) => lines + text));
+  const hasUsers = builtin.some(({ path }) => path === 'etc/farm/users');
+  return [...hooks].flatMap(([path, lines]) =>
+    edited(root, path, (text) => {
+      const admitting = hasUsers ? treatFarmUsersAsLocal(text) : text;
+      const getsHooksAnyway = root.has(path) && builtin.some((file) => file.path === path);
+      return getsHooksAnyway && admitting === text ? text : lines + admitting;
+    }),
+  );
 }
 
 /** Without `systemd` for shadow, a user of farm.yaml is known, but cannot log in (nsswitch.conf(5)). */
@@ -161,8 +174,15 @@ function networkManager({ root }: Context): Files {
 
 function chronySources({ root, paths }: Context): Files {
   const sources = 'etc/chrony/sources.d/farm.sources';
-  const path = paths.includes(sources) ? traits.chronyWithoutSources(root) : undefined;
-  return path === undefined ? [] : edited(root, path, (text) => `include /${sources}\n${text}`);
+  if (!paths.includes(sources)) return [];
+  return traits.chronyConfigurations.flatMap((path) =>
+    edited(root, path, (text) => {
+      const readsSources = /^\s*(sourcedir|include)\s.*\/etc\/chrony\/sources\.d/m.test(text);
+      const include = readsSources ? '' : `include /${sources}\n`;
+      const mode = traits.chronyWantsAuthentication(root, path) ? 'authselectmode ignore\n' : '';
+      return include + mode + text;
+    }),
+  );
 }
 
 function timeClient({ root, paths }: Context): Files {

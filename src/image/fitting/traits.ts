@@ -5,6 +5,7 @@ import { findPackageManager, type PackageManager } from '../../base/installed/pa
 import { runtimeDirectory, runtimePrograms } from '../../base/installed/runtime.ts';
 import { elfArchitecture, neededLibraries, readerOf } from '../formats/elf.ts';
 import { stringsWithPrefix } from '../formats/elf-relocation.ts';
+import { isAtLeast } from '../versions.ts';
 import type { RootView } from './root-view.ts';
 
 const libraryDirectories = ['usr/lib/x86_64-linux-gnu', 'lib/x86_64-linux-gnu', 'usr/lib64', 'lib64', 'usr/lib'];
@@ -69,6 +70,22 @@ function enablingLinks(root: RootView): readonly string[] {
   return root.glob(...['etc', 'usr/lib', 'lib'].map((top) => `${top}/systemd/system/*.wants/*`));
 }
 
+/** Returns true if a service or socket starts at boot. `names` is a regular expression for the unit's name. */
+export function isEnabled(root: RootView, names: string): boolean {
+  const pattern = new RegExp(`\\.target\\.wants/((?:${names})\\.(?:service|socket))$`);
+  const units = enablingLinks(root).flatMap((path) => pattern.exec(path)?.[1] ?? []);
+  return units.some((unit) => root.linkTarget('etc/systemd/system', unit) !== '/dev/null');
+}
+
+/** Returns the last value of a key in a unit and its drop-ins, which apply in the order of their names. */
+export function unitSetting(root: RootView, unit: string, key: string): string | undefined {
+  const places = ['etc', 'usr/lib', 'lib'].map((top) => `${top}/systemd/system/${unit}`);
+  const dropIns = root.glob(...places.map((place) => `${place}.d/*.conf`)).map((path) => basename(path));
+  const files = ['', ...[...new Set(dropIns)].sort().map((name) => `.d/${name}`)];
+  const text = files.map((file) => root.text(root.first(places.map((place) => place + file)) ?? '')).join('\n');
+  return [...text.matchAll(new RegExp(`^\\s*${key}[ \\t]*=(.*)`, 'gm'))].at(-1)?.[1]?.trim();
+}
+
 /** Roots that were made for containers often mask these. */
 const neededUnits = [
   'getty.target',
@@ -128,7 +145,7 @@ export function canRun(root: RootView, program: RuntimeProgram): boolean {
   return perlModules.every((name) => directories.some((directory) => root.has(`${directory}/${name}.pm`)));
 }
 
-/** Reads the name of the function that Node.js calls in an addon, since the import runs no program of the root. */
+/** Reads the name of the function that Node.js calls in an addon, since this must also work where the root's programs cannot run. */
 function nodeAbi(root: RootView): number | undefined {
   const program = root.read('usr/bin/node') ?? Buffer.alloc(0);
   const library = neededLibraries(readerOf(program)).find((name) => name.startsWith('libnode.so.'));
@@ -151,8 +168,7 @@ export const oldestKernels = { all: '6.7', 'self-contained': '5.14' } as const;
 
 /** Returns the kinds of job that a kernel release can migrate. */
 export function migrationOn(release: string): 'all' | 'self-contained' | 'none' {
-  const isAtLeast = (oldest: string): boolean => release.localeCompare(oldest, 'en', { numeric: true }) >= 0;
-  return (['all', 'self-contained'] as const).find((kind) => isAtLeast(oldestKernels[kind])) ?? 'none';
+  return (['all', 'self-contained'] as const).find((kind) => isAtLeast(release, oldestKernels[kind])) ?? 'none';
 }
 
 // Accounts and logins.
@@ -191,6 +207,17 @@ export function hostKeyGroup(root: RootView): number | undefined {
   return program !== undefined && (program.mode & 0o6000) === 0o2000 ? program.gid : undefined;
 }
 
+/** Returns the programs that ssh between nodes needs and the root lacks, each with its package. */
+export function missingSshPrograms(root: RootView): Readonly<Record<string, string>> {
+  const hasKeysign = root.glob('usr/lib*/*ssh/ssh-keysign', 'usr/lib*/ssh-keysign').some((path) => root.has(path));
+  // Up to EL9, ssh-keysign comes with every other part of OpenSSH. From EL10 it has a package of its own.
+  const isSeparate = packageManagerOf(root) === 'dnf' && (hasProgram(root, 'sshd') || hasProgram(root, 'ssh'));
+  return {
+    ...(!hasProgram(root, 'ssh') && { ssh: 'openssh-client' }),
+    ...(!hasKeysign && { 'ssh-keysign': isSeparate ? 'openssh-keysign' : 'openssh-client' }),
+  };
+}
+
 // Network and time.
 
 /** Returns the service that sets up `interfaces`. */
@@ -212,11 +239,31 @@ export function timeServiceOf(root: RootView, added: readonly string[] = []): st
   return timeUnits.exec(link ?? '')?.[1];
 }
 
-/** Returns chrony's configuration file, unless that reads /etc/chrony/sources.d. */
-export function chronyWithoutSources(root: RootView): string | undefined {
-  const path = root.first(['etc/chrony.conf', 'etc/chrony/chrony.conf']);
-  const text = path === undefined ? undefined : root.text(path);
-  return text === undefined || /^\s*(sourcedir|include)\s.*\/etc\/chrony\/sources\.d/m.test(text) ? undefined : path;
+/** Red Hat's chronyd reads the first, and Debian's the second. */
+export const chronyConfigurations = ['etc/chrony.conf', 'etc/chrony/chrony.conf'];
+
+/**
+ * Returns true if chronyd would follow the server only together with one of its authenticated sources, such as Ubuntu's
+ * NTS pools. That is the default of `authselectmode` (chrony.conf(5)), which chrony has from version 4.0.
+ */
+export function chronyWantsAuthentication(root: RootView, path: string): boolean {
+  const text = chronyText(root, path, new Set());
+  if (!/^\s*(server|pool|peer)\s[^#\n]*\s(nts|key)\b/im.test(text) || /^\s*authselectmode\s/im.test(text)) return false;
+  return programDirectories.some((directory) => root.read(`${directory}/chronyd`)?.includes('authselectmode'));
+}
+
+/** Returns the text of a configuration file, and of those that it includes. */
+function chronyText(root: RootView, path: string, seen: Set<string>): string {
+  const file = root.realPath(path);
+  if (file === undefined || seen.has(file)) return '';
+  seen.add(file);
+  const text = root.text(file) ?? '';
+  const suffixes: Readonly<Record<string, string>> = { confdir: '/*.conf', sourcedir: '/*.sources' };
+  const patterns = [...text.matchAll(/^\s*(include|confdir|sourcedir)[ \t]+(.*\S)/gim)].flatMap(
+    ([, directive = '', names = '']) =>
+      names.split(/\s+/).map((name) => name.replace(/^\/|\/$/g, '') + (suffixes[directive.toLowerCase()] ?? '')),
+  );
+  return [text, ...root.glob(...patterns).map((each) => chronyText(root, each, seen))].join('\n');
 }
 
 // Slurm and Secure Boot.

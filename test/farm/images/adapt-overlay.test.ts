@@ -55,6 +55,33 @@ it("EL9 gets farm's users in NSS and PAM", async () => {
   expect(Object.keys(await changes(rocky9, overlayOf(''))).filter((path) => /pam|nss|passwd/.test(path))).toEqual([]);
 });
 
+it.each(['system-auth', 'common-auth'])(
+  "farm's users pass the pam_localuser of %s, and jumps keep their ends",
+  async (name) => {
+    const before = [
+      'auth [success=4 default=ignore] pam_far.so',
+      'auth [success=1 default=ignore] pam_near.so',
+      'account [default=5] pam_other_type.so',
+      'auth [default=1 ignore=ignore success=ok] pam_usertype.so isregular',
+    ];
+    const guarded = ['auth  [default=2 ignore=ignore success=ok]  pam_localuser.so', 'auth sufficient pam_unix.so'];
+    const found = await changes({ ...rocky9, [`etc/pam.d/${name}`]: [...before, ...guarded].join('\n') });
+    const lines = found[`etc/pam.d/${name}`]?.text.split('\n');
+    expect(lines?.[0]).toBe('auth include farm-auth');
+    expect(lines?.slice(-7)).toEqual([
+      'auth [success=5 default=ignore] pam_far.so',
+      ...before.slice(1, 3),
+      'auth [default=2 ignore=ignore success=ok] pam_usertype.so isregular',
+      expect.stringMatching(/^auth \[success=1 default=ignore\] pam_listfile.so .* file=\/etc\/farm\/users$/),
+      ...guarded,
+    ]);
+  },
+);
+
+it('a site that requires local users keeps that rule', async () => {
+  expect(await changes({ ...debian, 'etc/pam.d/common-auth': 'auth required pam_localuser.so\n' })).toEqual({});
+});
+
 it("SUSE's defaults in /usr get a copy in /etc", async () => {
   const found = await changes(suse);
   expect(found['etc/nsswitch.conf']?.text).toBe(
@@ -128,6 +155,24 @@ it("the time comes from the server, by chrony or else by farm's own client", asy
   const found = await changes({ ...rocky9, ...runtime, ...chrony });
   expect(found['etc/chrony.conf']?.text).toBe('include /etc/chrony/sources.d/farm.sources\nmakestep 1.0 3\n');
   expect(found).not.toHaveProperty([link]);
+});
+
+it.each<[string, Files, boolean]>([
+  [
+    'NTS pools in a directory',
+    { 'etc/chrony/sources.d/pools.sources': 'pool 1.example.org iburst nts prefer\n' },
+    true,
+  ],
+  ['a source with a key', { 'etc/chrony/conf.d/site.conf': 'server 192.0.2.1 key 7\n' }, true],
+  ['plain pools', { 'etc/chrony/sources.d/pools.sources': 'pool nts.example.org\n# server a nts\n' }, false],
+  ["the site's own mode", { 'etc/chrony/conf.d/site.conf': 'server a nts\nauthselectmode require\n' }, false],
+  ['a key and chrony 3', { 'etc/chrony/conf.d/site.conf': 'server a key 7\n', 'usr/sbin/chronyd': '' }, false],
+])('chrony with %s is told to accept the server without authentication: %#', async (_, files, isTold) => {
+  const text = 'sourcedir /etc/chrony/sources.d\nconfdir /etc/chrony/conf.d\ninclude /etc/chrony/chrony.conf\n';
+  const root = { ...debian, 'usr/sbin/chronyd': 'authselectmode', 'etc/chrony/chrony.conf': text, ...files };
+  expect((await changes(root))['etc/chrony/chrony.conf']?.text).toBe(
+    isTold ? `authselectmode ignore\n${text}` : undefined,
+  );
 });
 
 it('NetworkManager is kept from the boot interface where it is the only network service', async () => {
