@@ -43,7 +43,7 @@ rm -f "$munge"/munge.socket.2*
 start_sssd() {
   {
     set +e
-    cp -RL "$sssd/." root/etc/sssd && chmod -R go= root/etc/sssd &&
+    cp -RL "$sssd/." root/etc/sssd && chown -R 0:0 root/etc/sssd && chmod -R go= root/etc/sssd &&
       { [ ! -e /etc/resolv.conf ] || cp -L --remove-destination /etc/resolv.conf root/etc/; } &&
       chroot root sssd --interactive --logger=stderr --debug-level=0
     echo "it has ended, so the directory's users cannot run jobs; check $sssd/sssd.conf"

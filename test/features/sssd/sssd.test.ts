@@ -3,10 +3,16 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { builtinOverlays } from '../../../src/cli/package.ts';
 import { parseFarm } from '../../../src/farm/config/config.ts';
+import { Images } from '../../../src/farm/images/images.ts';
+import { trialOverlay } from '../../../src/farm/published/farm-overlay.ts';
 import { doctor } from '../../../src/features/sssd/doctor.ts';
 import { settings, sssdDirectory } from '../../../src/features/sssd/settings.ts';
+import { RootView } from '../../../src/image/fitting/root-view.ts';
+import { unitSetting } from '../../../src/image/fitting/traits.ts';
 import type { Recipe } from '../../../src/image/recipe.ts';
+import { makeImage } from '../../support/made-image.ts';
 
 const farmWith = (lines: string, directory = '/srv/lab') =>
   parseFarm(`name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\n${lines}\n`, directory);
@@ -37,4 +43,19 @@ it.each([
   writeFileSync(path, `[sssd]\nservices = ${services}\n`);
   chmodSync(path, mode);
   expect(doctor({ farm: farmWith(lines, directory) })[0]?.message ?? '').toMatch(message);
+});
+
+it('runs as root, also where its unit names the user sssd', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'farm-sssd-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const files = { 'usr/lib/systemd/system/sssd.service': '[Service]\nUser=sssd\nGroup=sssd\n' };
+  const version = `own/${await makeImage(join(directory, 'images'), { name: 'own', files })}`;
+  const accountWith = (lines: string) => {
+    const base = new Images(directory, trialOverlay(farmWith(lines, directory), directory, builtinOverlays).files).base(
+      version,
+    );
+    return base && ['User', 'Group'].map((key) => unitSetting(new RootView(base), 'sssd.service', key));
+  };
+  expect(accountWith('')).toEqual(['sssd', 'sssd']);
+  expect(accountWith('sssd: true')).toEqual(['root', 'root']);
 });
