@@ -58,6 +58,22 @@ export function signedBy(issuer: string, body = ''): Buffer {
   return Buffer.concat([head, certificateOf(issuer), Buffer.from(body)]);
 }
 
+/** A PE file with these sections. */
+export function withSections(sections: Readonly<Record<string, string>>, file: Buffer = signedBy('')): Buffer {
+  const head = Buffer.from(file);
+  const table = 64 + 24 + 160;
+  head.writeUInt16LE(Object.keys(sections).length, 64 + 6);
+  head.writeUInt16LE(160, 64 + 20);
+  let offset = head.length;
+  for (const [index, [name, data]] of Object.entries(sections).entries()) {
+    head.write(name, table + 40 * index);
+    head.writeUInt32LE(data.length, table + 40 * index + 16);
+    head.writeUInt32LE(offset, table + 40 * index + 20);
+    offset += data.length;
+  }
+  return Buffer.concat([head, Buffer.from(Object.values(sections).join(''), 'latin1')]);
+}
+
 export function certificateOf(name: string): Buffer {
   return Buffer.concat([Buffer.from('06035504030c', 'hex'), Buffer.of(name.length), Buffer.from(name)]);
 }
@@ -73,7 +89,9 @@ const common: Files = {
   'usr/lib/systemd/systemd': elfHeader(62),
   'usr/sbin/init': { link: '../lib/systemd/systemd' },
   ...emptyFiles('usr/sbin', 'ip mkfs.ext4 modprobe mount.nfs sshd'),
-  ...emptyFiles('usr/bin', 'cmp systemd-repart udevadm'),
+  ...emptyFiles('usr/bin', 'cmp ssh systemd-repart udevadm'),
+  'usr/libexec/openssh/ssh-keysign': '',
+  'etc/systemd/system/multi-user.target.wants/sshd.service': '',
   'etc/passwd': 'root:x:0:0::/root:/bin/bash\n',
   'etc/pam.d/other': '',
   'etc/ssh/sshd_config': 'Include /etc/ssh/sshd_config.d/*.conf\n',
