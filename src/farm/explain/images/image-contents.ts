@@ -1,7 +1,7 @@
 // Checks for `farm doctor` that the images in use have the loaders and programs that farm.yaml relies on.
 import { packageNames } from '../../../base/installed/packages.ts';
 import type { RootView } from '../../../image/fitting/root-view.ts';
-import { hasProgram, packageManagerOf } from '../../../image/fitting/traits.ts';
+import { hasProgram, missingSshPrograms, packageManagerOf } from '../../../image/fitting/traits.ts';
 import type { Farm } from '../../config/farm.ts';
 import { Images } from '../../images/images.ts';
 import { bootingProfiles } from '../booting-nodes.ts';
@@ -37,9 +37,8 @@ function sshFindings({ sshBetweenNodes }: Farm, image: string, root: RootView): 
     message: `image ${image} ${message}`,
     hint: `build or import the image again with ${packages}, or set \`ssh_between_nodes: false\` in farm.yaml`,
   });
-  const client = packageNames(manager, ['openssh-client']);
-  if (!hasProgram(root, 'ssh')) return [finding('has no ssh, so users and their jobs reach no other node', client)];
-  if (root.glob('usr/lib*/ssh/ssh-keysign', 'usr/lib*/openssh/ssh-keysign').length > 0) return [];
-  const signer = manager === 'dnf' ? 'openssh-keysign' : 'the package that has ssh-keysign';
-  return [finding('has no ssh-keysign, so ssh between nodes asks for a password', signer)];
+  const missing = missingSshPrograms(root);
+  const packages = packageNames(manager, Object.values(missing));
+  if ('ssh' in missing) return [finding('has no ssh, so users and their jobs reach no other node', packages)];
+  return packages === '' ? [] : [finding('has no ssh-keysign, so ssh between nodes asks for a password', packages)];
 }
