@@ -10,6 +10,7 @@ import type { Finding } from './farm/explain/finding.ts';
 import type { FarmStatus } from './farm/machines/status.ts';
 import type { FeatureUnits } from './farm/systemd/feature-units.ts';
 import type { TaskLoaders } from './farm/worker-tasks.ts';
+import type { Subject } from './image/fitting/report.ts';
 import type { FeatureServer } from './server/feature-server.ts';
 
 /** `settings` and `trust` are in `ConfigFeature`. */
@@ -25,6 +26,8 @@ export interface Feature extends ConfigFeature {
   /** Returns sentences about the copies of the farm that the feature keeps, which still hold what is erased here. */
   readonly describeCopies?: (farm: Farm) => Promise<readonly string[]>;
   readonly doctor?: () => Promise<DoctorCheck>;
+  /** Rows for the table with which `farm image import` ends. */
+  readonly imageSubjects?: () => Promise<(farm: Farm) => readonly Subject[]>;
   /** A paragraph for `farm status`; empty if the feature has nothing to show. */
   readonly statusText?: () => Promise<(status: FarmStatus) => string>;
   readonly server?: () => Promise<FeatureServer>;

@@ -9,6 +9,7 @@ sub ARCH() { $Config{archname} =~ /^x86_64/ ? 0 : $Config{archname} =~ /^i.86/ ?
 # System calls: asm/unistd.h. Number -1 fails with ENOSYS. On i386 the calls for IDs are the 32-bit variants.
 sub SYS_clock_nanosleep() { (230, 267, 115, -1)[ARCH] }
 sub SYS_kcmp() { (312, 349, 272, -1)[ARCH] }
+sub SYS_keyctl() { (250, 288, 219, -1)[ARCH] }
 sub SYS_mount() { (165, 21, 40, -1)[ARCH] }
 sub SYS_nanosleep() { (35, 162, 101, -1)[ARCH] }
 sub SYS_pidfd_getfd() { 438 }
@@ -108,13 +109,18 @@ sub CLONE_NEWTIME() { 0x80 }
 sub CLONE_NEWNS() { 0x20000 }
 sub CLONE_NEWUTS() { 0x4000000 }
 sub CLONE_NEWIPC() { 0x8000000 }
+sub CLONE_NEWUSER() { 0x10000000 }
 sub CLONE_NEWPID() { 0x20000000 }
+
+# keyctl(2)
+sub KEYCTL_JOIN_SESSION_KEYRING() { 1 }
 
 # mount(2), umount2(2)
 sub MS_RDONLY() { 1 }
 sub MS_NOSUID() { 2 }
 sub MS_NODEV() { 4 }
 sub MS_NOEXEC() { 8 }
+sub MS_REMOUNT() { 32 }
 sub MS_BIND() { 0x1000 }
 sub MS_REC() { 0x4000 }
 sub MS_PRIVATE() { 0x40000 }

@@ -86,6 +86,8 @@ describe('a server without apt', () => {
       /^cluster +yes +with farm's own Node.js, Perl, CRIU$/m,
       /^migration +partly +mosrun's jobs move/m,
       /^users +yes$/m,
+      /^farm ssh +yes$/m,
+      /^ssh between nodes +yes$/m,
       /^interfaces +yes +with NetworkManager$/m,
       /^time +yes +with farm's own SNTP client$/m,
       /^Slurm +yes +24.11$/m,

@@ -6,8 +6,8 @@ import { FarmError } from '../../base/errors.ts';
 import { imagesDirectory } from '../../farm/config/directory.ts';
 import { imageSecretFindings } from '../../farm/explain/images/image-secrets.ts';
 import { findVersion, manifestOf, newImageName, storedImages } from '../../farm/images/stored-images.ts';
+import type { Feature } from '../../feature.ts';
 import type { KernelDonor } from '../../image/boot/kernel-from.ts';
-import type { ReportRow } from '../../image/fitting/report.ts';
 import { importImage } from '../../image/making/import.ts';
 import { resolveImportSource } from '../../image/oci/import-source.ts';
 import { parsePlatform } from '../../image/oci/select.ts';
@@ -19,7 +19,7 @@ import { openInterrupts } from '../interrupts.ts';
 import { farmDirectory } from '../options.ts';
 import { firmwareNotes, printWarnings } from '../print-warnings.ts';
 import { openProgress } from '../progress.ts';
-import { table } from '../text.ts';
+import { importTable, tableText } from './import-table.ts';
 
 interface ImportOptions {
   readonly kernel?: string;
@@ -33,7 +33,7 @@ interface ImportOptions {
   readonly kit?: string;
 }
 
-export function imageImport(): Command {
+export function imageImport(features: readonly Feature[]): Command {
   return new Command('import')
     .description('import a root directory, tar archive or container image and make it current')
     .argument('<image>', 'image name; an existing image gets a new version')
@@ -62,11 +62,17 @@ export function imageImport(): Command {
       "statically linked busybox for the initramfs (default: the kit's, /bin/busybox or an image's)",
     )
     .action(async (name: string, source: string, options: ImportOptions, command: Command) =>
-      importWithProgress(farmDirectory(command), name, source, options),
+      importWithProgress(farmDirectory(command), name, source, options, features),
     );
 }
 
-async function importWithProgress(farm: string, name: string, source: string, options: ImportOptions): Promise<void> {
+async function importWithProgress(
+  farm: string,
+  name: string,
+  source: string,
+  options: ImportOptions,
+  features: readonly Feature[],
+): Promise<void> {
   const { kernel, kernelFrom, busybox, kit, insecure, tag } = options;
   const [kernelDonor, loaders] = [kernelFrom, options.loaders].map((reference) => {
     const found = reference === undefined ? undefined : findVersion(farm, reference);
@@ -98,9 +104,17 @@ async function importWithProgress(farm: string, name: string, source: string, op
     for (const note of firmwareNotes(image.manifest.initramfs.lacksFirmware)) progress.done(note);
     printWarnings(imageSecretFindings(stored));
     followIds(farm, name, before);
-    progress.done(reportText(image.report));
+    const rows = await importTable({
+      directory: farm,
+      facts: image.facts,
+      version: image.version,
+      features,
+      onSubject: (subject) => progress.show("Try the root's programs", subject),
+      signal: interrupts.signal,
+    });
+    progress.done(tableText(rows));
     progress.done(`image ${name} ${image.version}, kernel ${image.manifest.kernel.release}`);
-    const obstacle = image.report.find(({ subject, works }) => subject === 'boot' && works === 'no');
+    const obstacle = rows.find(({ subject, works }) => subject === 'boot' && works === 'no');
     if (obstacle !== undefined && before !== undefined && before !== currentVersion(farm, name)) {
       const message = `the nodes of image ${name} get this version at their next boot, but ${obstacle.detail}`;
       printWarnings([{ message, hint: `to go back, run: farm image rollback ${name}` }]);
@@ -126,13 +140,4 @@ function currentImages(farm: string): readonly KernelDonor[] {
   return storedImages(farm)
     .flatMap(({ versions, current }) => versions.filter(({ version }) => version === current))
     .flatMap(({ directory, manifest }) => (manifest === undefined ? [] : { directory, manifest }));
-}
-
-/** A hint has a line of its own, below its cause. */
-function reportText(rows: readonly ReportRow[]): string {
-  const lines = rows.flatMap(({ subject, works, detail, hint }) => [
-    [subject, works, detail],
-    ...(hint === undefined ? [] : [['', '', `hint: ${hint}`]]),
-  ]);
-  return table([['ON ITS NODES', 'WORKS', ''], ...lines]).trimEnd();
 }

@@ -5,6 +5,7 @@ import { loadFarm } from '../../farm/config/config.ts';
 import { otherImageFindings } from '../../farm/explain/images/other-images.ts';
 import { hasRecipe, makeImageHint } from '../../farm/images/make-image-hint.ts';
 import { storedImages } from '../../farm/images/stored-images.ts';
+import type { Feature } from '../../feature.ts';
 import { buildWithProgress } from '../build-image.ts';
 import { farmDirectory } from '../options.ts';
 import { printWarnings } from '../print-warnings.ts';
@@ -16,7 +17,7 @@ import { imageKit } from './image-kit.ts';
 import { imageList } from './image-list.ts';
 import { imageRecipe } from './image-recipe.ts';
 
-export function imageCommand(): Command {
+export function imageCommand(features: readonly Feature[] = []): Command {
   const build = new Command('build')
     .description('build an image and make it current; nodes get it at their next boot')
     .argument('[recipe]', 'name of a built-in or custom recipe, or its path', 'debian-13')
@@ -35,7 +36,7 @@ export function imageCommand(): Command {
   const command = new Command('image').description('manage node images (root file systems)').addCommand(build);
   const subcommands = [
     imageRecipe(),
-    imageImport(),
+    imageImport(features),
     imageKit(),
     imageList(),
     imageUse(),

@@ -11,7 +11,7 @@ declare module '../../farm/config/farm.ts' {
   }
 }
 
-const packages = ['sssd-ldap', 'libnss-sss', 'libpam-sss'];
+export const packages = ['sssd-ldap', 'libnss-sss', 'libpam-sss'];
 
 export const settings = defineSettings({
   keys: { sssd: z.boolean().default(false) },

@@ -1,28 +1,46 @@
-// Says what works on the nodes of an imported image, what does not, and how to change that.
-import { installWith, packageNames } from '../../base/installed/packages.ts';
+// Says what works on the nodes of an imported image, what does not, and how to change that. The root's files show what is
+// missing. A `yes` also needs the answer of the root's own programs, in a trial.
 import type { KernelConfig } from '../boot/kernel-config.ts';
+import { installHint as install } from './install-hint.ts';
 import type { RootView } from './root-view.ts';
 import { allPrograms } from './runtime.ts';
+import type { RevokedLoader } from './secure-boot.ts';
 import * as traits from './traits.ts';
+import * as checks from './trials/checks.ts';
+import type { Trial, TrialSetup } from './trials/trial.ts';
 
 export interface ReportRow {
   readonly subject: string;
-  readonly works: 'yes' | 'partly' | 'no';
-  /** How it works, or why it does not. */
+  readonly works: 'yes' | 'partly' | 'no' | 'untested';
+  /** How it works, or why it does not, or why it was not tried. */
   readonly detail: string;
   readonly hint?: string;
 }
 
-export interface ReportedImage {
+export interface ImageFacts {
   readonly name: string;
   readonly root: RootView;
   readonly release: string;
   readonly config: KernelConfig | undefined;
   /** The origin of the shim and GRUB that start the kernel under Secure Boot, if any do. */
   readonly secureBoot: 'own' | 'copied' | undefined;
+  readonly revoked: readonly RevokedLoader[];
+}
+
+export interface ReportedImage extends ImageFacts {
+  /** The root with the overlays on top. */
+  readonly onNodes: RootView;
 }
 
 type Verdict = Omit<ReportRow, 'subject'>;
+
+export interface Subject {
+  readonly name: string;
+  /** Returns one verdict, or one for each obstacle that the root's files show. */
+  readonly judge: (image: ReportedImage) => Verdict | readonly Verdict[];
+  /** Returns the question that confirms a verdict other than `no`. */
+  readonly check?: (image: ReportedImage, setup: TrialSetup) => checks.Check;
+}
 
 const yes = (detail = ''): Verdict => ({ works: 'yes', detail });
 const partly = (detail: string, hint: string): Verdict => ({ works: 'partly', detail, hint });
@@ -32,39 +50,75 @@ const programNames = { node: 'Node.js', perl: 'Perl', criu: 'CRIU' } as const;
 const otherKernel = 'import it with --kernel-from debian-13, or install a newer kernel in it';
 const supplyRuntime = 'import it again with --kit FILE, or after: farm image build debian-13';
 
-/** Each subject has one row, or one for each obstacle. */
-const subjects: Readonly<Record<string, (image: ReportedImage) => Verdict | readonly Verdict[]>> = {
-  boot,
-  cluster,
-  migration,
-  users,
-  'shared paths': (image) => needing(image, { 'mount.nfs': 'nfs-common' }),
-  'farm ssh': (image) => needing(image, { sshd: 'openssh-server' }),
-  interfaces,
-  disks,
-  time,
-  Slurm: slurm,
-  'Secure Boot': secureBoot,
-  sealed: ({ config }) =>
-    config === undefined || config.has('WIREGUARD') ? [] : no('the kernel has no WireGuard', otherKernel),
-};
+const subjects: readonly Subject[] = [
+  { name: 'boot', judge: boot, check: (image) => checks.programsStart(image, ...bootCommands(image)) },
+  {
+    name: 'cluster',
+    judge: cluster,
+    check: (image) => checks.programsStart(image, '/usr/bin/farm-agent --version', ...perlCommands(image)),
+  },
+  { name: 'migration', judge: migration, check: migrationCheck },
+  { name: 'users', judge: users, check: checks.passwordIsAccepted },
+  {
+    name: 'shared paths',
+    judge: (image) => needing(image, { 'mount.nfs': 'nfs-common' }),
+    check: (image) => checks.programsStart(image, 'mount.nfs -V'),
+  },
+  { name: 'farm ssh', judge: sshServer, check: checks.rootLogsIn },
+  { name: 'ssh between nodes', judge: sshBetweenNodes, check: checks.nodeVouches },
+  { name: 'interfaces', judge: interfaces, check: interfacesCheck },
+  {
+    name: 'disks',
+    judge: disks,
+    check: (image) => checks.programsStart(image, 'systemd-repart --version', 'mkfs.ext4 -V', 'cmp --version'),
+  },
+  { name: 'time', judge: time, check: (image, setup) => checks.followsServer(image, timeService(image), setup) },
+  { name: 'Slurm', judge: slurm, check: (image) => checks.programsStart(image, 'slurmd -V', 'munged --version') },
+  // The loaders run only in a PC's firmware. Their signatures and generations are read instead.
+  { name: 'Secure Boot', judge: secureBoot },
+  {
+    name: 'sealed',
+    judge: ({ config }) =>
+      config === undefined || config.has('WIREGUARD') ? [] : no('the kernel has no WireGuard', otherKernel),
+  },
+];
 
 /** The subjects that can work without systemd's units. */
 const withoutSystemd = ['boot', 'cluster', 'migration', 'shared paths', 'Secure Boot'];
 
-export function reportOn(image: ReportedImage): readonly ReportRow[] {
-  const hasSystemd = traits.initOf(image.root) === 'systemd';
-  return Object.entries(subjects)
-    .filter(([subject]) => hasSystemd || withoutSystemd.includes(subject))
-    .flatMap(([subject, judge]) => [judge(image)].flat().map((verdict) => ({ subject, ...verdict })));
+interface ReportOptions {
+  /** The subjects of features. */
+  readonly more?: readonly Subject[];
+  readonly onSubject?: (subject: string) => void;
 }
 
-/** Returns the command that adds packages to the image. They have Debian's names. */
-function install({ name, root }: ReportedImage, ...packages: readonly string[]): string {
-  const manager = traits.packageManagerOf(root);
-  if (manager === undefined) return installWith(manager, packages);
-  const command = `${manager} install -y ${packageNames(manager, packages)}`;
-  return `farm image exec ${name} -- ${manager === 'apt-get' ? `sh -c 'apt-get update && ${command}'` : command}`;
+/** `trial` is a text if there can be none, and says why. */
+export async function reportOn(
+  image: ReportedImage,
+  trial: Trial | string,
+  { more = [], onSubject }: ReportOptions = {},
+): Promise<readonly ReportRow[]> {
+  const hasSystemd = traits.initOf(image.root) === 'systemd';
+  const rows: ReportRow[] = [];
+  for (const subject of [...subjects, ...more].filter(({ name }) => hasSystemd || withoutSystemd.includes(name))) {
+    onSubject?.(subject.name);
+    const verdicts = await confirmed(subject, image, trial);
+    rows.push(...verdicts.map((verdict) => ({ subject: subject.name, ...verdict })));
+  }
+  return rows;
+}
+
+async function confirmed({ judge, check }: Subject, image: ReportedImage, trial: Trial | string): Promise<Verdict[]> {
+  const verdicts = [judge(image)].flat();
+  if (check === undefined || verdicts.length === 0 || verdicts.some(({ works }) => works === 'no')) return verdicts;
+  const untested = (reason: string): Verdict[] =>
+    verdicts.map((verdict) => (verdict.works === 'yes' ? { works: 'untested', detail: reason } : verdict));
+  if (typeof trial === 'string') return untested(trial);
+  const question = check(image, trial.setup);
+  if ('untested' in question) return untested(question.untested);
+  const { works, reason } = await trial.ask(question);
+  if (works === 'no') return [no(reason, question.hint), ...verdicts.filter((verdict) => verdict.works === 'partly')];
+  return works === 'yes' ? verdicts : untested(reason);
 }
 
 /** `packages` has the package of each program. */
@@ -104,6 +158,20 @@ function boot(image: ReportedImage): readonly Verdict[] {
   return obstacles.length > 0 ? obstacles : [yes()];
 }
 
+/** Another init is left out, since it may take any argument as an order to boot. */
+function bootCommands({ root }: ReportedImage): readonly string[] {
+  const systemd = root.first(['usr/lib/systemd/systemd', 'lib/systemd/systemd']);
+  const programs = [
+    ...(systemd === undefined ? [] : [`/${systemd}`]),
+    ...['udevadm', 'modprobe'].filter((program) => traits.hasProgram(root, program)),
+  ];
+  return programs.map((program) => `${program} --version`);
+}
+
+function perlCommands(image: ReportedImage): readonly string[] {
+  return traits.canRun(image.root, 'perl') ? [`${checks.pathOf(image, 'perl')} -c /usr/lib/farm/pam-password`] : [];
+}
+
 function cluster(image: ReportedImage): Verdict {
   const { name, root } = image;
   if (!['systemd', 'openrc'].includes(traits.initOf(root) ?? ''))
@@ -122,16 +190,23 @@ function cluster(image: ReportedImage): Verdict {
 }
 
 function migration(image: ReportedImage): Verdict | readonly Verdict[] {
-  const { root, release } = image;
+  const { root, release, config } = image;
   if (cluster(image).works === 'no') return [];
   const kinds = traits.migrationOn(release);
   const { all, 'self-contained': oldest } = traits.oldestKernels;
   const hasCriu = traits.canRun(root, 'criu');
   if (kinds === 'none') return no(`jobs need Linux ${oldest}, and other processes ${all}`, otherKernel);
+  if (config !== undefined && !config.has('CHECKPOINT_RESTORE'))
+    return no('the kernel was built without CONFIG_CHECKPOINT_RESTORE', otherKernel);
   if (kinds === 'self-contained' && hasCriu)
     return partly(`mosrun's jobs move; other processes need Linux ${all}`, otherKernel);
   if (kinds === 'self-contained') return no(`before Linux ${all}, all jobs need CRIU`, supplyRuntime);
   return hasCriu ? yes() : partly('self-contained jobs and checkpoints need CRIU', supplyRuntime);
+}
+
+function migrationCheck(image: ReportedImage): checks.Check {
+  if (!traits.canRun(image.root, 'criu')) return { untested: 'the root has no CRIU' };
+  return checks.programsStart(image, `${checks.pathOf(image, 'criu')} --version`);
 }
 
 function users(image: ReportedImage): Verdict {
@@ -150,6 +225,27 @@ function users(image: ReportedImage): Verdict {
   );
 }
 
+function sshServer(image: ReportedImage): Verdict {
+  const installed = needing(image, { sshd: 'openssh-server' });
+  if (installed.works === 'no' || traits.isEnabled(image.onNodes, 'sshd?')) return installed;
+  const unit = image.root.glob('usr/lib/systemd/system/sshd.service').length > 0 ? 'sshd' : 'ssh';
+  return no('nothing starts sshd', `farm image exec ${image.name} -- systemctl enable ${unit}`);
+}
+
+function sshBetweenNodes(image: ReportedImage): Verdict | readonly Verdict[] {
+  if (sshServer(image).works === 'no') return [];
+  const missing = traits.missingSshPrograms(image.root);
+  const programs = Object.keys(missing);
+  if (programs.length === 0) return yes();
+  return no(`the root has no ${programs.join(' and no ')}`, install(image, ...Object.values(missing)));
+}
+
+function interfacesCheck(image: ReportedImage): checks.Check {
+  const hasNetworkd = traits.networkServiceOf(image.root) === 'systemd-networkd';
+  const commands = hasNetworkd ? ['networkctl --version'] : ['NetworkManager --print-config', 'nmcli --version'];
+  return checks.programsStart(image, ...commands, 'ip -V');
+}
+
 function interfaces(image: ReportedImage): Verdict {
   const service = traits.networkServiceOf(image.root);
   return service === undefined
@@ -166,8 +262,12 @@ function disks(image: ReportedImage): Verdict {
     : needing(image, { 'systemd-repart': 'systemd-repart', 'mkfs.ext4': 'e2fsprogs', cmp: 'diffutils' });
 }
 
+function timeService({ onNodes }: ReportedImage): string | undefined {
+  return traits.timeServiceOf(onNodes);
+}
+
 function time(image: ReportedImage): Verdict {
-  const service = traits.timeServiceOf(image.root);
+  const service = timeService(image);
   if (service === undefined)
     return traits.canRun(image.root, 'perl')
       ? yes("with farm's own SNTP client")
@@ -191,7 +291,14 @@ function slurm(image: ReportedImage): Verdict {
   return found.hasController ? yes(release) : partly(`${release}, but another image must have slurmctld`, packages);
 }
 
-function secureBoot(image: ReportedImage): Verdict {
-  if (image.secureBoot !== undefined) return yes(image.secureBoot === 'own' ? "with the root's shim and GRUB" : '');
-  return no("no shim trusts the kernel's signature", install(image, 'shim-signed', 'grub-efi-amd64-signed'));
+function secureBoot(image: ReportedImage): Verdict | readonly Verdict[] {
+  const packages = install(image, 'shim-signed', 'grub-efi-amd64-signed');
+  if (image.secureBoot === undefined) return no("no shim trusts the kernel's signature", packages);
+  if (image.revoked.length === 0) return yes(image.secureBoot === 'own' ? "with the root's shim and GRUB" : '');
+  return image.revoked.map(({ loader, generation, needed }) =>
+    partly(
+      `its ${loader} has SBAT generation ${generation}; a PC that has started a newer shim needs ${needed}`,
+      `update shim and GRUB with: farm image shell ${image.name}; or import it with --kernel-from debian-13`,
+    ),
+  );
 }

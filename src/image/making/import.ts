@@ -22,10 +22,10 @@ import { chooseBusybox, requireStatic } from '../fitting/busybox-choice.ts';
 import { type Donor, imageDonor, rootsOf } from '../fitting/donor.ts';
 import { neededKernelArgs } from '../fitting/kernel-args.ts';
 import { openKit } from '../fitting/kit.ts';
-import { type ReportedImage, type ReportRow, reportOn } from '../fitting/report.ts';
+import type { ImageFacts } from '../fitting/report.ts';
 import { RootView } from '../fitting/root-view.ts';
 import { addRuntime, collectRuntime } from '../fitting/runtime.ts';
-import { startsSecurely, useOwnLoaders, withoutSignedLoaders } from '../fitting/secure-boot.ts';
+import { revokedLoaders, startsSecurely, useOwnLoaders, withoutSignedLoaders } from '../fitting/secure-boot.ts';
 import { architectureOf, wantedPrograms } from '../fitting/traits.ts';
 import { formatMtree, type ManifestEntry } from '../formats/mtree.ts';
 import { type BuiltImage, type ImageManifest, squashfsFile } from '../manifest.ts';
@@ -74,7 +74,7 @@ export interface ImportOptions {
 }
 
 export interface ImportedImage extends BuiltImage {
-  readonly report: readonly ReportRow[];
+  readonly facts: ImageFacts;
   readonly unkept: readonly NfsLimitation[];
 }
 
@@ -122,6 +122,10 @@ export async function importImage(options: ImportOptions): Promise<ImportedImage
         : await makeBootFiles(await withBusybox(), building, chosen, files, epoch, packages);
     const view = RootView.of(rootDirectory, entries);
     const { bootPackages, secureBoot } = copyLoaders(options, building, view, donors);
+    const revoked = revokedLoaders(
+      join(building, 'loaders'),
+      donors.map(({ loaders }) => loaders),
+    );
     removeBuild(supplies);
     writeNetBootImage(building);
     onProgress('[4/4] Publish');
@@ -138,10 +142,10 @@ export async function importImage(options: ImportOptions): Promise<ImportedImage
       bootPackages,
       lostAttributes: withoutLabelled(lost, attributes),
     };
-    const report = reportOn({ name, root: view, release, config, secureBoot });
+    const image = await finalizeImage(building, imageDirectory, about, signingKey, signal);
     return {
-      ...(await finalizeImage(building, imageDirectory, about, signingKey, signal)),
-      report,
+      ...image,
+      facts: { name, root: RootView.of(join(image.directory, 'root'), entries), release, config, secureBoot, revoked },
       unkept: findNfsLimitations(name, programsWithCapabilities(attributes, entries), readsTar),
     };
   } catch (error) {
@@ -204,7 +208,7 @@ function copyLoaders(
   building: string,
   root: RootView,
   donors: Donors,
-): Pick<ImageManifest, 'bootPackages'> & Pick<ReportedImage, 'secureBoot'> {
+): Pick<ImageManifest, 'bootPackages'> & Pick<ImageFacts, 'secureBoot'> {
   const kernel = readFileSync(join(building, 'kernel'));
   const trusting = (named ? [donors[0]] : donors).find(({ loaders }) => startsSecurely(loaders, kernel));
   const built = named ? undefined : donors.find(({ loaderPackages }) => 'shim-signed' in loaderPackages);

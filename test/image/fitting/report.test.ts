@@ -1,12 +1,30 @@
 // The table with which an import ends.
 import { expect, it } from 'vitest';
 import { type ReportedImage, reportOn } from '../../../src/image/fitting/report.ts';
+import type { Answer, Trial } from '../../../src/image/fitting/trials/trial.ts';
 import { debian, type Files, rocky8, rocky9, runtime, slurmIn, suse, viewOf } from '../../support/viewed-root.ts';
 
-/** Returns the rows of what does not fully work. */
+const config = new Map([
+  ['CHECKPOINT_RESTORE', 'y'],
+  ['WIREGUARD', 'm'],
+]);
+
+/** test/interop/import-table.test.ts has real trials. */
+function trialWith(answer: Answer): Trial {
+  const user = { name: 'ann', uid: 2001, password: 'word' };
+  const setup = { host: 'n1', user, ssh: { key: '/key', knownHosts: '/hosts' }, timeServers: ['10.11.0.1'] };
+  return { setup, ask: async () => answer };
+}
+
+async function rowsOf(files: Files, trial: Trial | string, more: Partial<ReportedImage> = {}) {
+  const root = await viewOf(files);
+  const image = { name: 'own', release: '6.12.1', config, secureBoot: 'copied', revoked: [], ...more } as const;
+  return reportOn({ ...image, root, onNodes: root }, trial);
+}
+
+/** Returns the rows of what does not fully work, if all trials succeed. */
 async function obstacles(files: Files, more: Partial<ReportedImage> = {}): Promise<readonly string[]> {
-  const image = { name: 'own', release: '6.12.1', config: undefined, secureBoot: 'copied', ...more } as const;
-  const rows = reportOn({ ...image, root: await viewOf(files) });
+  const rows = await rowsOf(files, trialWith({ works: 'yes', reason: '' }), more);
   expect(rows.filter(({ works, hint }) => (works === 'yes') !== (hint === undefined))).toEqual([]);
   return rows.flatMap(({ subject, works, detail, hint }) =>
     works === 'yes' ? [] : `${subject}, ${works}: ${detail}; ${hint}`,
@@ -23,6 +41,9 @@ it('a complete root has no obstacle', async () => {
 it.each<[Files, RegExp]>([
   [{ 'usr/sbin/mount.nfs': undefined }, /^shared paths, no: .*; farm image exec own -- dnf install -y nfs-utils$/],
   [{ 'usr/sbin/sshd': undefined }, /^farm ssh, no: .* dnf install -y openssh-server$/],
+  [{ 'etc/systemd/system/multi-user.target.wants/sshd.service': undefined }, /^farm ssh, no: nothing starts sshd/],
+  [{ 'usr/libexec/openssh/ssh-keysign': undefined }, /^ssh between nodes, no: .* dnf install -y openssh-keysign$/],
+  [{ 'usr/bin/ssh': undefined }, /^ssh between nodes, no: the root has no ssh; .* openssh-clients$/],
   [{ 'usr/bin/udevadm': undefined, 'usr/sbin/modprobe': undefined }, /^boot, partly: .* systemd-udev kmod$/],
   [{ 'usr/bin/nmcli': undefined }, /^interfaces, no: .* NetworkManager iproute$/],
   [{ 'usr/lib64/libnss_systemd.so.2': undefined }, /^users, no: .* systemd-libs$/],
@@ -57,4 +78,21 @@ it("hints name the root's own package manager", async () => {
   expect(await hintIn(debian)).toMatch(/-- sh -c 'apt-get update && apt-get install -y nfs-common'$/);
   expect(await hintIn(suse)).toMatch(/-- zypper install -y nfs-client$/);
   expect(await hintIn({})).toMatch(/install the equivalent of these Debian packages: nfs-common$/);
+});
+
+it('a revoked GRUB and a kernel without checkpoints are obstacles', async () => {
+  const revoked = [{ loader: 'GRUB', generation: 3, needed: 5 }] as const;
+  expect(await obstacles(complete, { revoked, config: new Map([['WIREGUARD', 'm']]) })).toEqual([
+    expect.stringMatching(/^migration, no: .*CONFIG_CHECKPOINT_RESTORE/),
+    expect.stringMatching(/^Secure Boot, partly: its GRUB has SBAT generation 3; .* needs 5; /),
+  ]);
+});
+
+it.each<[Trial | string, string]>([
+  ['why', 'untested'],
+  [trialWith({ works: 'untested', reason: 'why' }), 'untested'],
+  [trialWith({ works: 'no', reason: 'why' }), 'no'],
+])("no program's row says yes unless a trial does: %#", async (trial, works) => {
+  const rows = (await rowsOf(complete, trial)).filter(({ subject }) => subject !== 'Secure Boot');
+  expect(new Set(rows.map((row) => `${row.works}: ${row.detail}`))).toEqual(new Set([`${works}: why`]));
 });

@@ -10,4 +10,9 @@ touch "$root/usr/bin/node"
 mount --bind "$checkout" "$root$checkout"
 mount --bind "$node" "$root/usr/bin/node"
 for name in dev proc sys; do mount --rbind "/$name" "$root/$name"; done
-exec chroot "$root" /usr/bin/env -i PATH=/usr/sbin:/usr/bin node "$@"
+# Linux gives a process in a chroot no user namespace, and the import's trials need one.
+cd "$root"
+pivot_root . mnt
+/bin/umount --lazy /mnt
+cd /
+exec /usr/bin/env -i PATH=/usr/sbin:/usr/bin node "$@"

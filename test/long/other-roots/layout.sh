@@ -25,6 +25,8 @@ ln -sf /etc/authselect/nsswitch.conf etc/nsswitch.conf
 for name in system-auth password-auth; do
   cat >"etc/authselect/$name" <<END
 auth required pam_env.so
+auth [default=1 ignore=ignore success=ok] pam_usertype.so isregular
+auth [default=1 ignore=ignore success=ok] pam_localuser.so
 auth sufficient pam_unix.so
 auth required pam_deny.so
 account required pam_unix.so
