@@ -8,7 +8,7 @@ import { userTexts } from '../support/user-texts.ts';
 
 /** The files with doctor's checks, the problems of `farm status`, and the reasons of boot events. */
 const quotedFiles =
-  /^src\/(farm\/(explain\/(?!files\/|explain-)|machines\/|config\/warnings|roots\/(limit-obstacles|shared-place)|disks\/replaced\/replacement-text)|server\/obstacles\/|features\/sealed\/(admission|tunnel-service)|protocols\/(dhcp|tftp)\/)/;
+  /^src\/(farm\/(explain\/(?!files\/|explain-)|machines\/|managed\/|config\/warnings|roots\/(limit-obstacles|shared-place)|disks\/replaced\/replacement-text)|server\/obstacles\/|features\/sealed\/(admission|tunnel-service)|protocols\/(dhcp|tftp)\/)/;
 
 /** Here single words are quoted too: the values of `reason` and `cause`. */
 const filesWithCodes = /^src\/(protocols\/dhcp\/exchange|farm\/machines\/stuck\/problems)\.ts/;

@@ -9,7 +9,7 @@ import { overlayDirectory } from '../../farm/config/directory.ts';
 import { type Node, tagClient } from '../../farm/config/farm.ts';
 import { withAccounts } from '../../farm/config/users/server-account-files.ts';
 import { readKey } from '../../farm/edit/key-file.ts';
-import { anyNodeNeedsHomeKeys } from '../../farm/managed/key-readers.ts';
+import { nodesNeedingHomeKeys } from '../../farm/managed/key-readers.ts';
 import { placeRootKeys } from '../../farm/managed/root-keys.ts';
 import { isOwnFile } from '../../farm/published/farm-overlay.ts';
 import { hostKeys } from '../../farm/published/host-keys.ts';
@@ -97,8 +97,9 @@ function nodeRenderer(
       const { files } = combineOverlays(farm, render(false), render(true));
       placeRootKeys(
         files,
+        farm.sshKeys,
         (file) => isOwnFile(directory, file),
-        () => anyNodeNeedsHomeKeys(directory, farm),
+        nodesNeedingHomeKeys(directory, farm).length > 0,
       );
       return filesOfClient(sortedFiles(files), tagClient(farm, node));
     },

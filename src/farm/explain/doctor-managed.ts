@@ -3,7 +3,9 @@ import { FarmError, systemCode } from '../../base/errors.ts';
 import type { Farm } from '../config/farm.ts';
 import { foldNames } from '../config/host-range.ts';
 import { readGivenLines } from '../managed/given-lines.ts';
+import { nodesNeedingHomeKeys } from '../managed/key-readers.ts';
 import { readNotices } from '../managed/notices.ts';
+import { farmKeysPath, homeKeysPath } from '../managed/root-keys.ts';
 import type { Finding } from './finding.ts';
 
 const check = "nodes' files";
@@ -28,7 +30,17 @@ export async function managedFileFindings({
       hint,
     }),
   );
-  return [...(await recordFindings(directory)), ...ofNodes];
+  return [
+    ...(await recordFindings(directory)),
+    ...ofNodes,
+    ...homeKeyFindings(nodesNeedingHomeKeys(directory, { nodes })),
+  ];
+}
+
+function homeKeyFindings(names: readonly string[]): readonly Finding[] {
+  if (names.length === 0) return [];
+  const message = `ssh_keys stay in /${homeKeysPath} too, until a boot of ${foldNames(names)} with an sshd that reads /${farmKeysPath}`;
+  return [{ check, state: 'ok', message }];
 }
 
 async function recordFindings(directory: string): Promise<readonly Finding[]> {

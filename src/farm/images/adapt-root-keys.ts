@@ -3,7 +3,7 @@ import { posix } from 'node:path';
 import type { RootView } from '../../image/fitting/root-view.ts';
 import { hasProgram } from '../../image/fitting/traits.ts';
 import type { OverlayFile } from '../../tree/graft.ts';
-import { farmKeysPath, farmKeysSetting, withHomeKeys, withText } from '../managed/root-keys.ts';
+import { farmKeysPath, farmKeysSetting, overlayFileText, withHomeKeys, withText } from '../managed/root-keys.ts';
 import {
   farmKeysObstacle,
   type RootLogin,
@@ -32,7 +32,10 @@ export function adaptRootKeys(files: Files, root: RootView, isOwn: (file: Overla
     const plain = withKeyFiles(file, logins.get(''));
     if (file.path !== farmKeysSetting) return [plain];
     const tagged = [...logins].map(([tag, login]) => ({ ...withKeyFiles(file, login), path: `${file.path}${tag}` }));
-    return [plain, ...tagged.filter((each) => !paths.has(each.path) && textOf(each) !== textOf(plain))];
+    return [
+      plain,
+      ...tagged.filter((each) => !paths.has(each.path) && overlayFileText(each) !== overlayFileText(plain)),
+    ];
   });
 }
 
@@ -47,16 +50,12 @@ function above(root: RootView, path: string): ReturnType<RootView['find']> {
   return path === farmKeysPath ? undefined : root.find(path);
 }
 
-function textOf({ body }: OverlayFile): string {
-  return body.kind === 'bytes' ? body.bytes.toString('latin1') : '';
-}
-
 function withKeyFiles(file: OverlayFile, login: RootLogin | undefined): OverlayFile {
   if (login === undefined) return file;
-  const text = textOf(file).replace(farmLine, (_, keyword: string, farms: string) =>
+  const text = overlayFileText(file).replace(farmLine, (_, keyword: string, farms: string) =>
     keyword.concat([...login.keyFilesWithoutFarm, farms].join(' ')),
   );
-  return text === textOf(file) ? file : withText(file, text);
+  return text === overlayFileText(file) ? file : withText(file, text);
 }
 
 /** Returns the configuration for each tag that a file of it has, and under '' for the nodes without such a tag. */
@@ -68,7 +67,7 @@ function loginsByTag(files: Files, root: RootView): ReadonlyMap<string, RootLogi
     const [path = ''] = file.path.split('$$');
     if (!sshdMainFiles.includes(path) && !sshdDropInDirectories.includes(posix.dirname(path))) continue;
     const tag = file.path.slice(path.length);
-    byTag.set(tag, (byTag.get(tag) ?? new Map<string, string>()).set(path, textOf(file)));
+    byTag.set(tag, (byTag.get(tag) ?? new Map<string, string>()).set(path, overlayFileText(file)));
   }
   return new Map([...byTag].map(([tag, texts]) => [tag, rootLoginOf(new Map([...plain, ...texts]))]));
 }

@@ -19,9 +19,9 @@ export async function markKeyReader(farm: string, node: string, isReader: boolea
 }
 
 /** A node with its root in RAM gets keys and settings together, when it boots. */
-export function anyNodeNeedsHomeKeys(directory: string, { nodes }: Pick<Farm, 'nodes'>): boolean {
-  return nodes.some(
-    ({ name, profile }) =>
-      profile.root === 'nfs' && !existsSync(markPath(directory, name)) && existsSync(privateDirectory(directory, name)),
-  );
+export function nodesNeedingHomeKeys(directory: string, { nodes }: Pick<Farm, 'nodes'>): readonly string[] {
+  return nodes
+    .filter(({ profile }) => profile.root === 'nfs')
+    .map(({ name }) => name)
+    .filter((name) => !existsSync(markPath(directory, name)) && existsSync(privateDirectory(directory, name)));
 }

@@ -41,7 +41,7 @@ const group: AccountCheck = (text, users) => {
 /** The users of farm.yaml are records for nss-systemd(8). */
 const nsswitch: AccountCheck = (text) =>
   ['passwd', 'group', 'shadow']
-    .filter((database) => !new RegExp(`^[ \\t]*${database}:[^#\\n]*\\bsystemd\\b`, 'm').test(text))
+    .filter((database) => !new RegExp(`^[ \\t]*${database}:[^#\\n]*(?<!\\w)systemd\\b`, 'm').test(text))
     .map((database) => `lacks systemd in its line for ${database}, which hides the accounts of farm.yaml`);
 
 export const accountChecks: ReadonlyMap<string, AccountCheck> = new Map([

@@ -24,7 +24,7 @@ const nodeKeyPaths = [homeKeysPath, `${homeKeysPath}2`, 'etc/ssh/authorized_keys
 /** Version 0.5.0 has moved keys to this file. */
 const unconfirmedPath = `${homeKeysPath}.unconfirmed`;
 const checkedAgain = 'farm looks again when the node boots or farm.yaml changes';
-const overlayHint = `give this node its own list in place of ssh_keys: farm overlay edit '/${homeKeysPath}$$HOST=NODE$$'`;
+const overlayHint = `farm overlay edit /${homeKeysPath} --node NODE`;
 
 /** `formerLines` has all that the overlays have ever given to this node as root's keys. */
 export async function checkRootAccess(files: NodeFiles, formerLines: ReadonlySet<string>): Promise<RootAccess> {
@@ -92,7 +92,7 @@ function settingNotices(login: RootLogin, ofBase: RootLogin | undefined): readon
       },
     isOverridden && {
       message: `the node's own AuthorizedKeysFile does not apply to root, for whom /${farmKeysSetting} sets it`,
-      hint: "move that setting to the overlay, where it applies to root too: farm overlay edit '/etc/ssh/sshd_config.d/keys.conf$$HOST=NODE$$'",
+      hint: 'move that setting to the overlay, where it applies to root too: farm overlay edit /etc/ssh/sshd_config.d/keys.conf --node NODE',
     },
   ];
 }
@@ -109,12 +109,12 @@ async function ownKeyNotices(files: NodeFiles, formerLines: ReadonlySet<string>)
     if (own.flatMap(keysIn).some((key) => formerKeys.has(key) && !currentKeys.has(key)))
       notices.push({
         message: `a key that was revoked still opens root, because it is in the node's own /${place.path}`,
-        hint: `delete it there; to keep the key, ${overlayHint}`,
+        hint: `delete it there; to keep the key, put it into the overlay: ${overlayHint}`,
       });
     if (own.some((line) => hasOptions(line) && keysIn(line).some((key) => currentKeys.has(key))))
       notices.push({
         message: `the options of a key in the node's own /${place.path} do not limit it, because farm gives that key too`,
-        hint: `delete that line; to limit the key, ${overlayHint}`,
+        hint: `delete that line; to limit the key, replace the overlay's comment by all keys for this node: ${overlayHint}`,
       });
   }
   return notices;

@@ -7,47 +7,58 @@ export const farmKeysPath = 'etc/ssh/farm_authorized_keys';
 /** The drop-in that makes sshd read `farmKeysPath`. The first Match block wins, so it sorts before others. */
 export const farmKeysSetting = 'etc/ssh/sshd_config.d/00-farm-root.conf';
 
-/** This file also hides the image's, whose keys `ssh_keys` replaces. */
-const homeWithoutKeys = `# Keys for this node alone. \`ssh_keys\` of farm.yaml are in /${farmKeysPath}.\n`;
+/**
+ * This line is all that the built-in authorized_keys has, which still hides the image's. `farm overlay edit` begins a
+ * new version with the node's text, so the line must stay true in the administrator's versions.
+ */
+const keysElsewhere = `# With this line, \`ssh_keys\` of farm.yaml apply too. They are in /${farmKeysPath}.`;
+
+export function overlayFileText({ body }: OverlayFile): string {
+  return body.kind === 'bytes' ? body.bytes.toString('latin1') : '';
+}
+
+function isHomeKeys({ path }: OverlayFile): boolean {
+  return path.split('$$')[0] === homeKeysPath;
+}
 
 export function withText(file: OverlayFile, text: string): OverlayFile {
   const bytes = Buffer.from(text, 'latin1');
   return { ...file, body: { kind: 'bytes', bytes }, size: bytes.length };
 }
 
-/**
- * Adds the versions of farm's file to `files`. The built-in authorized_keys loses its keys unless `isHomeNeeded`; the
- * administrator's versions stay as they are.
- */
+/** Adds a version of farm's file for each of authorized_keys. The built-in one loses its keys unless `isHomeNeeded`. */
 export function placeRootKeys(
   files: Map<string, OverlayFile>,
+  sshKeys: readonly string[],
   isOwn: (file: OverlayFile) => boolean,
-  isHomeNeeded: () => boolean,
+  isHomeNeeded: boolean,
 ): void {
-  for (const file of [...files.values()].filter(({ path }) => path.split('$$')[0] === homeKeysPath)) {
-    const { body, size, origin } = file;
-    const copy = {
-      path: file.path.replace(homeKeysPath, farmKeysPath),
-      mode: 0o600,
-      uid: 0,
-      gid: 0,
-      body,
-      size,
-      origin,
-    };
-    // The empty version keeps `ssh_keys` from the nodes for which the administrator has replaced them by a symlink.
-    if (!files.has(copy.path)) files.set(copy.path, body.kind === 'symlink' ? withText(copy, '') : copy);
-    if (!isOwn(file) && !isHomeNeeded()) files.set(file.path, withText(file, homeWithoutKeys));
+  const keyLines = Buffer.from(sshKeys.join('\n')).toString('latin1');
+  for (const file of [...files.values()].filter(isHomeKeys)) {
+    const text = overlayFileText(file);
+    // A symlink gives an empty text, which keeps `ssh_keys` from its nodes like any other version.
+    const whole =
+      file.body.kind === 'file'
+        ? file
+        : withText(
+            file,
+            text.replace(keysElsewhere, () => keyLines),
+          );
+    const { body, size, origin } = whole;
+    const path = file.path.replace(homeKeysPath, farmKeysPath);
+    if (!files.has(path)) files.set(path, { path, mode: 0o600, uid: 0, gid: 0, body, size, origin });
+    if (isHomeNeeded && text.includes(keysElsewhere)) files.set(file.path, whole);
+    if (!isHomeNeeded && !isOwn(file)) files.set(file.path, withText(file, `${keysElsewhere}\n`));
   }
 }
 
-/** Puts the keys back into the built-in authorized_keys, for an SSH server that may not read farm's file. */
+/** Puts `ssh_keys` back into authorized_keys, for an SSH server that may not read farm's file. */
 export function withHomeKeys(files: readonly OverlayFile[]): readonly OverlayFile[] {
-  const keys = files.find(({ path }) => path === farmKeysPath);
+  const byPath = new Map(files.map((file) => [file.path, file]));
   return files.map((file) => {
-    const { path, body } = file;
-    const lacksKeys = path === homeKeysPath && body.kind === 'bytes' && body.bytes.toString() === homeWithoutKeys;
-    return lacksKeys && keys !== undefined ? { ...file, body: keys.body, size: keys.size } : file;
+    const lacksKeys = isHomeKeys(file) && overlayFileText(file).includes(keysElsewhere);
+    const whole = lacksKeys ? byPath.get(file.path.replace(homeKeysPath, farmKeysPath)) : undefined;
+    return whole === undefined ? file : { ...file, body: whole.body, size: whole.size };
   });
 }
 

@@ -14,7 +14,7 @@ import type { OverlayFile } from '../../tree/graft.ts';
 import { overlayDirectory } from '../config/directory.ts';
 import type { Farm } from '../config/farm.ts';
 import type { HostKey } from '../config/ssh-keys.ts';
-import { anyNodeNeedsHomeKeys } from '../managed/key-readers.ts';
+import { nodesNeedingHomeKeys } from '../managed/key-readers.ts';
 import { placeRootKeys } from '../managed/root-keys.ts';
 import { unknownOwners } from './file-owners.ts';
 import { type EffectiveMap, effectiveMap, farmMap, ownMapPath } from './own-map.ts';
@@ -96,8 +96,9 @@ export function renderFarmOverlay(options: FarmOverlayOptions): FarmOverlay {
   const combined = combineOverlays(farm, builtin.values(), own.values());
   placeRootKeys(
     combined.files,
+    farm.sshKeys,
     (file) => isOwnFile(directory, file),
-    () => anyNodeNeedsHomeKeys(directory, farm),
+    nodesNeedingHomeKeys(directory, farm).length > 0,
   );
   const sorted = sortedFiles(combined.files);
   for (const fault of ownerProblems(farm, sorted)) if (!faults.has(fault.file)) faults.set(fault.file, fault);

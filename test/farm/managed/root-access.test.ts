@@ -46,6 +46,16 @@ it("an overlay of authorized_keys takes the place of `ssh_keys` in farm's file t
   expect([await node.lines(farmFile), await node.lines(homeFile)]).toEqual([limited, limited]);
 });
 
+it("an overlay that was begun from the node's authorized_keys adds to `ssh_keys`", async () => {
+  const node = await booted();
+  node.onServer(`overlays/root${homeFile}$$HOST=n1$$`, `${await node.read(homeFile)}${keyLine('guest')}`);
+  await node.configure({ keys: ['new'] });
+  expect([await node.lines(farmFile), await node.lines(homeFile)]).toEqual([keys('new', 'guest'), keys('guest')]);
+  await node.newImage({ 'usr/sbin/dropbear': '' });
+  await node.boot();
+  expect(await node.lines(homeFile)).toEqual(keys('new', 'guest'));
+});
+
 it("a node's change to farm's file is set aside", async () => {
   const node = await booted({ keys: ['boss', 'leaver'] });
   await node.append(farmFile, keyLine('own'));
@@ -97,6 +107,7 @@ it("a node that hides farm's file gets the keys in root's home, until it has boo
   await node.change('/etc', { uid: 0 });
   await node.configure({});
   expect(await homeKeys()).toEqual(keys('boss'));
+  expect(await node.findings('ok')).toEqual([expect.stringContaining('until a boot of n1')]);
   await node.boot();
-  expect(await homeKeys()).toEqual([]);
+  expect([await homeKeys(), await node.findings('ok')]).toEqual([[], []]);
 });

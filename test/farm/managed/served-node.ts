@@ -180,10 +180,11 @@ ${more}\n`,
     await (await this.tree()).change(await this.idOf(path), to);
   }
 
-  /** Returns the warnings of doctor. */
-  async findings(): Promise<readonly string[]> {
+  /** Returns the messages of doctor that have this state. */
+  async findings(state = 'warn'): Promise<readonly string[]> {
     await this.tree();
-    return (await managedFileFindings(loadFarm(this.directory))).map(({ message }) => message);
+    const all = await managedFileFindings(loadFarm(this.directory));
+    return all.filter((finding) => finding.state === state).map(({ message }) => message);
   }
 
   /** Returns the versions of a file that are in /.farm-discarded. */
