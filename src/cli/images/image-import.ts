@@ -8,7 +8,7 @@ import { imageSecretFindings } from '../../farm/explain/images/image-secrets.ts'
 import { findVersion, manifestOf, newImageName, storedImages } from '../../farm/images/stored-images.ts';
 import type { Feature } from '../../feature.ts';
 import type { KernelDonor } from '../../image/boot/kernel-from.ts';
-import { importImage } from '../../image/making/import.ts';
+import { importImage, publishStep } from '../../image/making/import.ts';
 import { resolveImportSource } from '../../image/oci/import-source.ts';
 import { parsePlatform } from '../../image/oci/select.ts';
 import { findIneffectiveFiles } from '../../image/root/ineffective-files.ts';
@@ -96,6 +96,15 @@ async function importWithProgress(
       onProgress: progress.show,
       signal: interrupts.signal,
     });
+    followIds(farm, name, before);
+    const rows = await importTable({
+      directory: farm,
+      facts: image.facts,
+      version: image.version,
+      features,
+      onSubject: (subject) => progress.show(publishStep, `trying ${subject}`),
+      signal: interrupts.signal,
+    });
     const stored = findVersion(farm, `${name}/${image.version}`);
     for (const { message, hint } of [...image.unkept, ...findIneffectiveFiles(join(stored.directory, 'root'))]) {
       progress.done(`note: ${message}`);
@@ -103,15 +112,6 @@ async function importWithProgress(
     }
     for (const note of firmwareNotes(image.manifest.initramfs.lacksFirmware)) progress.done(note);
     printWarnings(imageSecretFindings(stored));
-    followIds(farm, name, before);
-    const rows = await importTable({
-      directory: farm,
-      facts: image.facts,
-      version: image.version,
-      features,
-      onSubject: (subject) => progress.show("Try the root's programs", subject),
-      signal: interrupts.signal,
-    });
     progress.done(tableText(rows));
     progress.done(`image ${name} ${image.version}, kernel ${image.manifest.kernel.release}`);
     const obstacle = rows.find(({ subject, works }) => subject === 'boot' && works === 'no');

@@ -73,6 +73,8 @@ export interface ImportOptions {
   readonly signal: AbortSignal;
 }
 
+export const publishStep = '[4/4] Publish';
+
 export interface ImportedImage extends BuiltImage {
   readonly facts: ImageFacts;
   readonly unkept: readonly NfsLimitation[];
@@ -128,7 +130,7 @@ export async function importImage(options: ImportOptions): Promise<ImportedImage
     );
     removeBuild(supplies);
     writeNetBootImage(building);
-    onProgress('[4/4] Publish');
+    onProgress(publishStep);
     const about = {
       name,
       suite: suiteOf(rootDirectory, files),
