@@ -11,9 +11,9 @@ packages: [podman, crun, uidmap, passt, busybox-static, network-manager]
 
 const nodes = twoNodesOf('newer-kernel', recipe);
 
-it('NetworkManager leaves the boot interface alone, and lets the boot go on', async () => {
+it('NetworkManager leaves the interfaces of farm.yaml alone, and lets the boot go on', async () => {
   expect(await nodes.on('n1', 'systemctl is-active NetworkManager-wait-online; true')).toBe('active');
-  expect(await nodes.on('n1', 'nmcli -t -f DEVICE,STATE device | cat')).toContain('eth0:unmanaged');
+  expect(await nodes.on('n1', 'nmcli -t -f DEVICE,STATE device | cat')).toMatch(/eth0:unmanaged\neth1:unmanaged/);
 });
 
 nodesWork(nodes);

@@ -8,14 +8,10 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-int getsockopt(int fd, int level, int name, void *value, socklen_t *length)
-{
-    if (syscall(SYS_getsockopt, fd, level, name, value, length) == 0)
-        return 0;
-    if (errno != EOPNOTSUPP || level != SOL_SOCKET || (name != SO_PASSCRED && name != SO_PASSSEC))
-        return -1;
-    if (*length > sizeof(int))
-        *length = sizeof(int);
-    memset(value, 0, *length);
-    return 0;
+int getsockopt(int fd, int level, int name, void *value, socklen_t *length) {
+  if (syscall(SYS_getsockopt, fd, level, name, value, length) == 0) return 0;
+  if (errno != EOPNOTSUPP || level != SOL_SOCKET || (name != SO_PASSCRED && name != SO_PASSSEC)) return -1;
+  if (*length > sizeof(int)) *length = sizeof(int);
+  memset(value, 0, *length);
+  return 0;
 }

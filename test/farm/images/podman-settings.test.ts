@@ -7,7 +7,14 @@ import { trialOverlay } from '../../../src/farm/published/farm-overlay.ts';
 import { temporaryDirectory, testImage } from '../../tree/fixtures.ts';
 
 it.each([
-  ['podman', ['usr/share/containers/storage.conf', 'usr/share/containers/storage.rootless.conf.d/00-farm.conf']],
+  [
+    'podman',
+    [
+      'usr/share/containers/storage.conf',
+      'usr/share/containers/storage.rootful.conf.d/00-farm.conf',
+      'usr/share/containers/storage.rootless.conf.d/00-farm.conf',
+    ],
+  ],
   ['other', []],
 ])('an image with /usr/bin/%s gets %j', (program, expected) => {
   const directory = temporaryDirectory();

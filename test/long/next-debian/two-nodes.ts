@@ -2,6 +2,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { mac } from '../../../src/base/addresses.ts';
 import type { Lab } from '../../../src/lab/lab.ts';
 import { hashPassword } from '../../support/crypt.ts';
 import { farm, labOf, makeFarm, onConsole, runImageBuild, top, waitForNodes } from '../../support/farm-under-test.ts';
@@ -14,6 +15,13 @@ export interface TwoNodes {
   readonly lab: () => Lab;
 }
 
+const machines = [1, 2].map((id) => ({
+  name: `n${id}`,
+  mac: mac(`52:54:00:de:00:0${id}`),
+  otherMacs: [mac(`52:54:00:de:01:0${id}`)],
+  memoryMiB: 1024,
+  firmware: 'bios' as const,
+}));
 const password = 'first word';
 const slowly = { timeout: 240_000, interval: 2000 };
 
@@ -30,10 +38,13 @@ export function twoNodesOf(image: string, recipe: string, prepare: (directory: s
     setInFarm(directory, ['profiles', 'default', 'shared'], ['/home']);
     setInFarm(directory, ['profiles', 'default', 'openmosix'], { adopt: 'users' });
     setInFarm(directory, ['users'], { ann: { uid: 2001, password: hashPassword(password) } });
-    farm(directory, 'add-node', '52:54:00:de:00:01', '52:54:00:de:00:02');
+    setInFarm(directory, ['profiles', 'default', 'interfaces'], {
+      store: { nic: 'enp0s3', range: '10.78.0.11-10.78.0.99/24' },
+    });
+    farm(directory, 'add-node', ...machines.map((machine) => machine.mac));
     mkdirSync(join(directory, 'overlays/root/opt'));
     prepare(directory);
-    lab = await labOf(directory, { memoryMiB: 1024, masksNothing: true });
+    lab = await labOf(directory, { machines, masksNothing: true });
     await waitForNodes(directory, ['n1', 'n2'], ({ stage, agent }) => stage === 'up' && agent !== undefined, 600);
     for (const node of ['n1', 'n2']) await on(node, 'export SYSTEMD_PAGER=cat SYSTEMD_COLORS=0');
     await on('n1', 'until mosctl isup 2 | grep -q yes; do sleep 1; done');
@@ -46,6 +57,10 @@ export function nodesWork({ directory, on, lab }: TwoNodes): void {
   it('no unit fails, also after the deferred ones have started', async () => {
     await on('n1', 'systemctl start farm-later.target; systemctl is-system-running --wait; true');
     expect(await on('n1', 'systemctl --failed --no-legend --plain')).toBe('');
+  });
+
+  it('the second NIC has its address', async () => {
+    expect(await on('n1', 'ip -c=never -4 -brief address show eth1')).toMatch(/^eth1 +UP +10.78.0.11\/24$/);
   });
 
   it('a user logs in with her password, and goes on to the other node by ssh', async () => {
@@ -62,16 +77,19 @@ export function nodesWork({ directory, on, lab }: TwoNodes): void {
     }
   });
 
-  it('a user runs a container with other users in it, and Podman has nothing to warn of', async () => {
-    const asAnn = (line: string) => on('n2', `runuser -l ann -c '${line}' </dev/null 2>&1`);
+  /** Without a session bus, Podman warns about cgroups. No warning may be about its storage. */
+  const podman = async (node: 'n1' | 'n2', user: string, args: string): Promise<string> => {
+    const output = await on(node, `runuser -l ${user} -s /bin/sh -c 'podman ${args}' </dev/null 2>/run/warnings`);
+    expect(await on(node, 'cat /run/warnings')).not.toMatch(/storage|graphroot/);
+    return output;
+  };
+  const graphRoot = 'info --format {{.Store.GraphRoot}}';
+
+  it('a user runs a container with other users in it, from her own store', async () => {
     await on('n2', 'tar -C /usr/bin -cf /tmp/box.tar busybox');
-    expect(await asAnn('podman info --format {{.Store.GraphRoot}}')).toBe('/tmp/containers-2001');
-    expect(await asAnn('podman import -q /tmp/box.tar box >/dev/null; podman run --user=33 box /busybox id -u')).toBe(
-      '33',
-    );
-    expect(await on('n2', 'podman --storage-driver=vfs info --format {{.Store.GraphRoot}} 2>/dev/null')).toBe(
-      '/var/lib/containers/storage',
-    );
+    await podman('n2', 'ann', 'import -q /tmp/box.tar box');
+    expect(await podman('n2', 'ann', 'run --user=33 box /busybox id -u')).toBe('33');
+    expect(await on('n2', 'ls -d /tmp/containers-*')).toBe('/tmp/containers-2001');
   });
 
   it("the manual's storage.conf for root leaves users their own directories", async () => {
@@ -79,9 +97,8 @@ export function nodesWork({ directory, on, lab }: TwoNodes): void {
       /^ {4}\[storage\]\n( {4}.*\n)+/m.exec(readFileSync(join(top, 'docs/jobs/containers.md'), 'utf8')) ?? [];
     await on('n1', 'mkdir -p /scratch /etc/containers; mount -t tmpfs scratch /scratch');
     await on('n1', `echo ${Buffer.from(example).toString('base64')} | base64 -d >/etc/containers/storage.conf`);
-    const info = 'podman info --format {{.Store.GraphRoot}} </dev/null 2>&1';
-    expect(await on('n1', info)).toBe('/scratch/containers');
-    expect(await on('n1', `runuser -l ann -c '${info}'`)).toBe('/scratch/containers-2001');
+    expect(await podman('n1', 'root', graphRoot)).toBe('/scratch/containers');
+    expect(await podman('n1', 'ann', graphRoot)).toBe('/scratch/containers-2001');
   });
 
   const counter = 'select undef, undef, undef, 0.2 until print(++$n, "\\n") && -e "/run/enough"; exit 7';
