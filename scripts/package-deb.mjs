@@ -161,7 +161,7 @@ function overrides(root) {
     ...['farm-deputy', 'farm-pack'].flatMap((program) =>
       [...tags, 'statically-linked-binary'].map((tag) => `farm: ${tag} *${program}*\n`),
     ),
-    ...tags.map((tag) => `farm: ${tag} *farm-criu.so*\n`),
+    ...[...tags, ...(hasNode ? [] : ['missing-dependency-on-libc'])].map((tag) => `farm: ${tag} *farm-criu.so*\n`),
   ];
   if (hasNode) lines.push(...nodeOverrides().map((override) => `farm: ${override}\n`));
   write(join(root, 'usr/share/lintian/overrides/farm'), lines.join(''));
