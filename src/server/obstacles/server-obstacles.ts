@@ -65,7 +65,7 @@ export class ServerObstacles {
 }
 
 /** Lists nodes with the same message together. The hint is that of the first, and serves as an example. */
-export function problemsOf(obstacles: readonly Obstacle[]): readonly StatusProblem[] {
+function problemsOf(obstacles: readonly Obstacle[]): readonly StatusProblem[] {
   const alike = new Map<string, { readonly first: Obstacle; readonly nodes: Set<string> }>();
   for (const obstacle of obstacles) {
     const group = alike.get(obstacle.message) ?? { first: obstacle, nodes: new Set() };
