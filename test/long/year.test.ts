@@ -1,7 +1,16 @@
 // Lives through a year of updates on two booted nodes under Slurm. Somebody changes n1 by hand; n2 stays untouched.
 // After each step no unit has failed, a job runs on both nodes, and farm names exactly the real conflicts.
 import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdirSync, readFileSync, readlinkSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  realpathSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { parse, stringify } from 'yaml';
@@ -21,6 +30,14 @@ const cloudKernel = 'linux-image-cloud-amd64';
 
 /** useradd changes these, and so does each new daemon. */
 const accountFiles = ['/etc/group', '/etc/gshadow', '/etc/passwd', '/etc/shadow'];
+
+/** Prints a word for each of: the PAM module, the upgrade, its untouched setting, and the edit of the other one. */
+const packageState = [
+  'grep -rho pam_krb5 /etc/pam.d | cut -c5- | uniq',
+  'dpkg-query -W netbase | grep -o newer',
+  'grep -ow newer /etc/rpc',
+  'grep -o ^site /etc/services',
+].join('; ');
 
 let directory: string;
 let lab: Lab;
@@ -134,6 +151,29 @@ function makePackage(): string {
   return '/home/ann/site-tool.deb';
 }
 
+/**
+ * Gets libpam-krb5, whose script makes PAM require it, and a newer netbase in which two settings have changed. Returns
+ * the directory in which the nodes find them.
+ */
+function fetchPackages(): string {
+  const fetched = join(directory, 'fetched');
+  mkdirSync(fetched);
+  const download = `cd /mnt; apt-get -qq update; apt-get download netbase
+    apt-get -qq --download-only --no-install-recommends -o Dir::Cache::archives=/mnt install libpam-krb5`;
+  warningsOf('image', 'exec', 'debian-13', '--discard', '--bind', `${fetched}:/mnt`, '--', 'sh', '-ec', download);
+  const files = readdirSync(fetched).filter((name) => name.endsWith('.deb'));
+  const [original = ''] = files.filter((name) => name.startsWith('netbase_'));
+  const [unpacked, shared] = [join(fetched, 'netbase'), join(directory, 'shared/home/ann/packages')];
+  execFileSync('dpkg-deb', ['--raw-extract', join(fetched, original), unpacked]);
+  execFileSync('sed', ['-i', 's/^Version: .*/&+newer/', join(unpacked, 'DEBIAN/control')]);
+  for (const name of ['services', 'rpc']) appendFileSync(join(unpacked, 'etc', name), '# newer\n');
+  mkdirSync(shared);
+  execFileSync('dpkg-deb', ['--build', unpacked, join(shared, 'netbase.deb')]);
+  execFileSync('cp', [...files.filter((name) => name !== original), shared], { cwd: fetched });
+  execFileSync('chmod', ['-R', 'a+rX', shared]);
+  return '/home/ann/packages';
+}
+
 beforeAll(async () => {
   directory = makeBatchFarm('year-test');
   // Other tests share the first image, and must not get the later ones.
@@ -166,6 +206,18 @@ test(
     await on('n1', `echo '${newKey('copied')}' >> /root/.ssh/authorized_keys`);
     expect.soft(await logIn('copied', 'n1')).toBe('n1');
     expect.soft(await logIn('leaves', 'n1')).toBe('n1');
+    await expectHealthy([], []);
+  },
+  stepMs,
+);
+
+test(
+  'a PAM module, and an upgrade of a package with edited settings, are no conflict either',
+  async () => {
+    await on('n1', `runuser -u ann -- cp -r ${fetchPackages()} /tmp && echo 'site 7777/tcp' >> /etc/services`);
+    await on('n1', 'DEBIAN_FRONTEND=noninteractive dpkg --force-confold -i /tmp/packages/*.deb > /dev/null');
+    expect(await on('n1', packageState)).toBe('krb5\nnewer\nnewer\nsite');
+    expect.soft(await logIn('stays', 'n1')).toBe('n1');
     await expectHealthy([], []);
   },
   stepMs,
@@ -207,9 +259,16 @@ test(
     expect.soft(rebuild({ daemons, kernel: cloudKernel, motd: 'spring\n' })).toEqual(onN1(['/etc/motd']));
     farm(directory, 'private', 'keep', 'n1', '/etc/motd');
     await expectConflicts([...accountFiles, '/var/lib/dpkg']);
-    farm(directory, 'private', 'revert', 'n1', '--conflicts');
-    await expectConflicts([]);
+    const shown = farm(directory, 'private', 'revert', 'n1', '--conflicts', '--dry-run');
+    expect.soft(shown).toMatch(/^ {2}\/etc\/pam\.d\/common-account$.*^n1: keeps .*^ {2}\/etc\/services$/ms);
+    expect.soft(farm(directory, 'private', 'revert', 'n1', '--conflicts')).toBe(shown.replace('would', 'will'));
+    // Nothing changes under the running node.
+    await expectConflicts([...accountFiles, '/var/lib/dpkg']);
+    expect.soft(farm(directory, 'status')).toMatch(/^ {2}n1 +\/var\/lib\/dpkg +waits for a restart/m);
+    expect.soft(await on('n1', packageState)).toBe('krb5\nnewer\nnewer\nsite');
     await restart();
+    expect.soft(await logIn('stays', 'n1')).toBe('n1');
+    expect.soft(await on('n1', packageState)).toBe('site');
     await expectHealthy(daemons, []);
     const state = 'cat /etc/motd; dpkg-query -W chrony lldpd | cut -f1 | xargs; command -v site-tool || dpkg --audit';
     expect.soft(await on('n1', state)).toBe("n1 is ann's\nchrony lldpd");
