@@ -6,8 +6,9 @@ import type { BaseObject, Content } from '../../tree/base.ts';
 import { baseAt, contentOf, entriesOf, idAt, isAtOrBelow, objectOf, type Root } from '../../tree/private/root.ts';
 import type { PrivateObject } from '../../tree/private/rows.ts';
 import { readingText } from '../../tree/text-content.ts';
+import type { TreeConflict } from '../../tree/updates/conflicts.ts';
 import { isRegister } from '../../tree/updates/packages.ts';
-import { emptySelection, filesOf, planRevert } from '../../tree/updates/revert-plan.ts';
+import { filesOf, planRevert, selectConflicts } from '../../tree/updates/revert-plan.ts';
 import { outlookOf } from '../../tree/updates/waiting.ts';
 import type { MarkedConflict } from '../../tree/updates/waiting-conflicts.ts';
 import { decodedPath, table } from '../text.ts';
@@ -41,10 +42,10 @@ function versionsAt(root: Root, path: string): readonly [image: Version | undefi
 
 /** The result is safe to print. */
 export function conflictDiff(root: Root, conflict: MarkedConflict): string {
-  const { node } = conflict;
-  if (node === 'waiting' || node === 'lapsed') return outlookText(root, conflict);
+  const { node, image } = conflict;
+  if (node === 'waiting' || node === 'lapsed' || image === 'unchanged') return outlookText(root, conflict);
   const difference = node === 'packages' ? packagesDiff(root) : pathDiff(root, conflict);
-  return difference.replace(/[^\n\t]+/g, printable) + revertText(root, conflict);
+  return difference.replace(/[^\n\t]+/g, printable) + revertText(root, { ...conflict, node, image });
 }
 
 function listText(heading: string, paths: readonly string[]): string {
@@ -53,11 +54,12 @@ function listText(heading: string, paths: readonly string[]): string {
 }
 
 /** Lists the files that a revert takes back, unless that is only the path itself. */
-function revertText(root: Root, { path, node, image }: MarkedConflict): string {
+function revertText(root: Root, conflict: TreeConflict): string {
+  const { path, image } = conflict;
   const isFile = versionsAt(root, path)[1]?.object.kind !== 'directory';
   // Only a file that disappears can take a setting with it.
-  if (node === 'owner' || node === 'mode' || (isFile && image !== 'removed')) return '';
-  const plan = runToCompletion(planRevert(root, { ...emptySelection, paths: [path] }));
+  if (isFile && image !== 'removed') return '';
+  const plan = runToCompletion(planRevert(root, selectConflicts(root, [conflict])));
   const files = filesOf(root, plan);
   if (files.length === 1 && files[0] === path) return '';
   return (

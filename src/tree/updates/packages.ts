@@ -50,6 +50,7 @@ const managers: readonly Manager[] = [
       '/var/lib/shells.state',
       '/var/lib/ucf',
       '/var/lib/systemd/deb-systemd-helper-enabled',
+      '/var/lib/systemd/deb-systemd-helper-masked',
       '/var/lib/systemd/deb-systemd-user-helper-enabled',
     ],
     files: dpkgFiles,
@@ -76,17 +77,16 @@ export function isRegister(path: string): boolean {
 
 export interface Packages {
   readonly path: string;
-  readonly databases: readonly string[];
   /** Returns true for a change that the package manager has made. */
   has(edit: Edit): boolean;
   /** The node's other changes that a package's script may have made, or that are in a package's file. */
   readonly doubtful: readonly string[];
 }
 
-/** Returns undefined if the node has not changed a package database. */
-export function* changedPackages(root: Root): Steps<Packages | undefined> {
+/** Returns undefined if the node has not changed a package database, or none whose directory `isWanted` accepts. */
+export function* changedPackages(root: Root, isWanted = (_path: string) => true): Steps<Packages | undefined> {
   const manager = managers.find(({ databases }) => databases.some((path) => isWritten(root, path)));
-  if (manager === undefined) return undefined;
+  if (manager === undefined || !isWanted(manager.path)) return undefined;
   const changed = yield* findEdits(root, (edit) => !isDiscardedPath(edit.path) && isChange(root, edit));
   const listed = manager.files && (yield* manager.files(root, changed));
   return yield* new Attribution(root, manager, changed, listed).run();
@@ -118,14 +118,15 @@ class Attribution {
   *run(): Steps<Packages> {
     const { root, taken, listed, manager } = this;
     const files = this.changed.filter((edit) => this.objectAt(edit)?.kind !== 'directory');
+    const lastWrite = this.lastWrite();
     for (const edit of files) {
       const record = listed?.get(edit.path);
-      if (this.isDatabase(edit.path) || (record !== undefined && (yield* this.isAsPackaged(edit, record))))
-        this.takeAsTrace(edit);
+      const isPackaged =
+        record === undefined ? this.seemsUnpacked(edit, lastWrite) : yield* this.isAsPackaged(edit, record);
+      if (isPackaged || this.isDatabase(edit.path)) this.takeAsTrace(edit);
       yield;
     }
     const unlisted = files.filter(({ path }) => !taken.has(path) && !listed?.has(path));
-    const lastWrite = this.lastWrite();
     for (const edit of unlisted) {
       if (programPaths.test(edit.path) && this.isGenerated(edit, lastWrite)) taken.add(edit.path);
       yield;
@@ -141,7 +142,6 @@ class Attribution {
     );
     return {
       path: manager.path,
-      databases: manager.databases,
       has: (edit) => taken.has(edit.path) || this.isMadeAgain(edit),
       doubtful: doubtful.map(({ path }) => path).sort(),
     };
@@ -192,13 +192,21 @@ class Attribution {
     return times.reduce((latest, time) => (isLater(time, latest) ? time : latest), { seconds: 0, nanoseconds: 0 });
   }
 
+  /** Without lists, the sign of an unpacked file is that its mtime was set back to that of the package's build. */
+  private seemsUnpacked(edit: Edit, lastWrite: Timestamp): boolean {
+    if (this.listed !== undefined || !programPaths.test(edit.path)) return false;
+    const own = this.objectAt(edit);
+    if (own === undefined) return true;
+    const isDatedBack = own.mtime.seconds < own.ctime.seconds - scriptSeconds;
+    return !isLater(own.ctime, lastWrite) && (isDatedBack || own.ctime.seconds >= lastWrite.seconds - scriptSeconds);
+  }
+
   /** Decides on a file in /usr that no list has. dpkg writes its database after the scripts, and rpm before some. */
   private isGenerated(edit: Edit, lastWrite: Timestamp): boolean {
     if (isVolatile(this.root, edit)) return true;
     const ctime = this.objectAt(edit)?.ctime;
-    if (ctime === undefined) return this.listed === undefined;
-    const isEarlier = !isLater(ctime, lastWrite);
-    return this.listed === undefined ? isEarlier || this.followsTrace(edit) : isEarlier && this.followsTrace(edit);
+    if (ctime === undefined || !this.followsTrace(edit)) return false;
+    return this.listed === undefined || !isLater(ctime, lastWrite);
   }
 
   private followsTrace(edit: Edit): boolean {
@@ -232,6 +240,8 @@ class Attribution {
     const own = this.objectAt(edit);
     if (own === undefined) return removed.some(isRegaining);
     if (own.kind !== 'symlink' && !this.followsTrace(edit)) return false;
+    // The removal of a package masks its units.
+    if (own.kind === 'symlink' && this.followsTrace(edit) && added.some(isRegaining)) return true;
     // The lines of PAM count each other, so a script that removes one changes others too.
     if (removed.some((line) => line.isForLogin && isRegaining(line))) return true;
     if (added.length > 0 && added.every(isLosing)) return true;

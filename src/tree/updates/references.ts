@@ -20,6 +20,9 @@ const maxSettingsBytes = 256 * 1024;
 /** The kernel's MAXSYMLINKS. */
 const symlinkLimit = 40;
 
+/** Begins the line that stands for a symlink. No line of a file can have it. */
+const linkMark = '\n';
+
 interface Line {
   readonly isForLogin: boolean;
   /** The files that the line may mean. */
@@ -52,7 +55,7 @@ export class References {
     const texts = isSetting ? yield* bothVersions(this.root, path) : { own: [], below: [] };
     const [own = [], below = []] = [texts.own, texts.below].map((lines, side) => {
       const target = objects[side]?.target;
-      if (target !== undefined) return [target.startsWith('/') ? target : `${posix.dirname(path)}/${target}`];
+      if (target !== undefined) return [`${linkMark}${target}`];
       return lines.map((line) => line.trim()).filter((line) => line !== '' && !line.startsWith('#'));
     });
     const onlyIn = (lines: readonly string[], others: ReadonlySet<string>) =>
@@ -61,6 +64,7 @@ export class References {
   }
 
   private parse(path: string, line: string): Line {
+    if (line.startsWith(linkMark)) return linkLine(path, line.slice(linkMark.length));
     const words = line.split(/[\s"'=:;,()[\]]+/);
     const paths = words.flatMap((word, index) => {
       if (word.startsWith('/')) return [word];
@@ -98,6 +102,14 @@ export class References {
   };
 
   private readonly afterwards: Lookup = (path) => (isWithin(path, this.taken) ? this.inBase(path) : this.now(path));
+}
+
+/** A link to /dev/null in /etc/systemd masks the unit of its name, and so means that unit. */
+function linkLine(path: string, target: string): Line {
+  const [, units] = /^\/etc\/(systemd\/\w+)\//.exec(path) ?? [];
+  const unit = units === undefined ? [] : [`/usr/lib/${units}/${posix.basename(path)}`];
+  const paths = [target.startsWith('/') ? target : `${posix.dirname(path)}/${target}`];
+  return { paths: target === '/dev/null' ? unit : paths, isForLogin: isLoginFile(path) };
 }
 
 export function isLoginFile(path: string): boolean {

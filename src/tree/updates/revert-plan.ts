@@ -60,9 +60,7 @@ export interface Plan {
 }
 
 export function* planRevert(root: Root, selection: Selection): Steps<Plan> {
-  const found = yield* changedPackages(root);
-  const isChosen = found !== undefined && selection.paths.some((top) => isRelated(top, found.path));
-  const packages = isChosen ? found : undefined;
+  const packages = yield* changedPackages(root, (path) => selection.paths.some((top) => isRelated(top, path)));
   const changed = yield* findEdits(root, (edit) => !isDiscardedPath(edit.path) && isChange(root, edit));
   const fateOf = fates(root, selection, packages);
   const steps = new Map<string, Step>();

@@ -6,7 +6,7 @@ import { type Edit, findEdits } from '../private/edits.ts';
 import { originOf, overridesAfter, plainDirectory } from '../private/origins.ts';
 import { withPath } from '../private/rebase.ts';
 import { baseAt, baseEntry, entryOf, idAt, objectOf, partsOf, type Root } from '../private/root.ts';
-import { type Overrides, permissionKeys } from '../private/rows.ts';
+import { type Origin, type Overrides, permissionKeys } from '../private/rows.ts';
 import type { ObjectId } from '../tree.ts';
 import { bothVersions } from './dpkg-records.ts';
 import type { Draft } from './draft.ts';
@@ -93,7 +93,9 @@ function hasRevertedPermissions(root: Root, path: string): boolean {
   return permissionKeys.every((key) => (below ? own[key] === below[key] : own.overrides?.[key] === undefined));
 }
 
-function keptEntry(root: Root, keptAs = '') {
+type Place = Pick<Edit, 'directory' | 'name'>;
+
+function keptEntry(root: Root, keptAs = ''): (Place & { readonly id: ObjectId }) | undefined {
   const slash = keptAs.lastIndexOf('/');
   const [directory, name] = [idAt(root, keptAs.slice(0, slash)), keptAs.slice(slash + 1)];
   if (slash <= 0 || !isDiscardedPath(keptAs) || directory === undefined) return undefined;
@@ -142,11 +144,24 @@ function* puttingBack(draft: Draft, record: TakenRecord): Steps<ObjectId | undef
   const below = baseEntry(draft, directory, name);
   if (below !== undefined && below.id !== kept?.id) yield* dropDirectories(draft, below);
   if (was === 'deletion') return void draft.hide(directory, name, origin);
-  if (kept !== undefined) draft.unname(kept.directory, kept.name);
-  const id = kept?.id ?? draft.newDirectory(plainDirectory.mode);
-  draft.link(directory, name, id);
+  if (kept !== undefined) return void moveBack(draft, kept, { directory, name }, origin);
+  const made = draft.makeDirectory(directory, name, plainDirectory.mode);
   draft.state.names.get(directory)?.setOrigin(name, origin);
-  return kept === undefined ? id : undefined;
+  return made;
+}
+
+function moveBack(draft: Draft, kept: Place & { readonly id: ObjectId }, to: Place, origin: Origin | undefined): void {
+  const { names } = draft.state;
+  const doubts = names.get(kept.directory)?.origins?.get(kept.name);
+  draft.unname(kept.directory, kept.name);
+  draft.link(to.directory, to.name, kept.id);
+  // The id of an account that the revert removed is recorded as unknown, so it is not renumbered as another account's.
+  names.get(to.directory)?.setOrigin(to.name, doubts ?? origin);
+  if (doubts === undefined) return;
+  draft.afterRenumbering.push(() => {
+    names.get(to.directory)?.origins?.delete(to.name);
+    names.get(to.directory)?.setOrigin(to.name, origin);
+  });
 }
 
 /** Works like `mkdir -p`, since the image may have lost a directory. Returns undefined if a file is in the way. */

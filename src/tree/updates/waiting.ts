@@ -2,6 +2,7 @@
 //
 // A boot takes back only files that the command has shown, and only if the node has not changed them since. Any other
 // file stays. If the rest would not work without that file, nothing is taken back, and the record says why.
+import { isDeepStrictEqual } from 'node:util';
 import type { Steps } from '../../base/steps.ts';
 import { contentDigest } from '../digest.ts';
 import { type Edit, isInPlace } from '../private/edits.ts';
@@ -10,7 +11,7 @@ import { contentOf, objectOf, type Root } from '../private/root.ts';
 import { changeTreeIf, type Draft } from './draft.ts';
 import { isRegister } from './packages.ts';
 import { type Plan, planRevert, type Selection, type Step } from './revert-plan.ts';
-import { storeLastTaken, storeWaiting, type WaitingRecord, waitingRecord } from './revert-records.ts';
+import { lastTaken, storeLastTaken, storeWaiting, type WaitingRecord, waitingRecord } from './revert-records.ts';
 import { planUndo, putBack, takeBack } from './take-back.ts';
 
 /** Larger files are compared by size and time, so that a boot need not read gigabytes. */
@@ -120,7 +121,8 @@ function* undoing(root: Root, { undo = [] }: WaitingRecord): Steps<Decision> {
     blocking: plan.left.filter(isRegister),
     change: function* (draft) {
       yield* putBack(draft, plan);
-      yield* storeLastTaken(draft, undefined);
+      // A later revert of other files can still be undone.
+      if (isDeepStrictEqual(yield* lastTaken(draft), undo)) yield* storeLastTaken(draft, undefined);
       return undefined;
     },
   };

@@ -60,13 +60,19 @@ const outlook = () => runToCompletion(outlookOf(node.store.root));
 const codeOf = (work: Promise<unknown>) => work.then(String, (error: FarmError) => error.code);
 
 describe('with its packages, a revert takes', () => {
-  const tool = { '/usr/bin/zsh': 'code', '/usr/lib/libnss_mdns.so.2': 'code', '/usr/lib/zsh.service': 'unit' };
+  const tool = {
+    '/usr/bin/zsh': 'code',
+    '/usr/lib/libnss_mdns.so.2': 'code',
+    '/usr/lib/zsh.service': 'unit',
+    '/usr/lib/a (name=odd)': 'key',
+  };
 
   it.each([
     ['/etc/shells', '/bin/sh\n/usr/bin/zsh\n'],
     ['/etc/nsswitch.conf', 'passwd: files\nhosts: files mdns\n'],
     ['/etc/apt/hook', '# calls the shell\nDPkg::Post-Invoke { "/usr/bin/zsh -c true"; };\n'],
     ['/etc/wants/zsh.service', '-> ../../usr/lib/zsh.service'],
+    ['/etc/wants/odd.pem', '-> /usr/lib/a (name=odd)'],
     ['/usr/lib/generated.cache', 'an index'],
   ])('what a script has written to %s', async (path, text) => {
     node = await TestNode.booted(image('1'));
@@ -114,6 +120,16 @@ describe('with its packages, a revert takes', () => {
     expect(await visible()).toEqual(clean);
   });
 
+  it("the mask that a package's removal has put on its unit", async () => {
+    const [unit, mask] = ['/usr/lib/systemd/system/cups.service', '/etc/systemd/system/cups.service'];
+    node = await TestNode.booted(
+      image('1', { [unit]: 'unit', '/var/lib/dpkg/info/cups.list': unit, '/etc/systemd': {} }),
+    );
+    await node.remove(unit);
+    await install('cups', {}, { [mask]: '-> /dev/null' });
+    expect((await node.revert('/var/lib/dpkg')).paths).toEqual(expect.arrayContaining([unit, mask]));
+  });
+
   it('no setting whose module the next image has too', async () => {
     node = await TestNode.booted(image('1'));
     await tryKerberos();
@@ -121,15 +137,21 @@ describe('with its packages, a revert takes', () => {
     expect((await node.revertConflicts('', next)).left).toEqual([account]);
   });
 
-  it("with rpm, what was in /usr by its last run, and nothing that is the node's alone", async () => {
+  it("with rpm, what it has unpacked into /usr in any run, and nothing that is the node's alone", async () => {
     const rpm = '/var/lib/rpm/rpmdb.sqlite';
     node = await TestNode.booted({ [rpm]: '1', '/usr/bin/gone': '1', '/usr/local': {}, [account]: '' });
-    await put({ '/usr/local/mine': 'mine', '/usr/bin/tool': 'code', '/usr/bin/pam_sss.so': 'code', [rpm]: '2' });
+    await put({ '/usr/local/mine': 'mine', '/usr/bin/tool': 'code' });
+    await node.change('/usr/bin/tool', { mtime: { seconds: 1_700_000_000, nanoseconds: 0 } });
     await node.remove('/usr/bin/gone');
+    await put({ [rpm]: '2', '/usr/bin/cache': 'of a script' });
     node.nowMs += hourMs;
-    await put({ '/usr/bin/mine': 'mine', [account]: 'account required pam_sss.so' });
+    await put({ '/usr/bin/mine': 'mine' });
+    node.nowMs += hourMs;
+    await put({ '/usr/bin/pam_sss.so': 'code', [rpm]: '3' });
+    node.nowMs += hourMs;
+    await put({ [account]: 'account required pam_sss.so' });
     expect(await node.revert('/var/lib/rpm')).toMatchObject({
-      paths: [account, '/usr/bin/gone', '/usr/bin/pam_sss.so', '/usr/bin/tool', rpm],
+      paths: [account, '/usr/bin/cache', '/usr/bin/gone', '/usr/bin/pam_sss.so', '/usr/bin/tool', rpm],
       left: ['/usr/bin/mine'],
     });
   });
@@ -241,6 +263,19 @@ describe('an undo', () => {
     expect(node.has(module)).toBe(false);
     await node.boot();
     expect([await visible(), node.conflicts()]).toEqual(before);
+    expect((await node.undo()).paths).toEqual([]);
+  });
+
+  it('leaves a file with an account that the revert removed, although the image gives its id to another', async () => {
+    const passwd = (...accounts: string[]) => accounts.map((each) => `${each}:1::/:\n`).join('');
+    node = await TestNode.booted({ '/etc/passwd': passwd('web:x:105') });
+    await put({ '/etc/passwd': passwd('db:x:105', 'web:x:107') });
+    await node.write('/etc/db.key', 'secret', { uid: 105 });
+    await node.revert('/etc');
+    await node.boot();
+    await node.undo();
+    await node.boot();
+    expect([(await node.item('/etc/db.key')).uid, node.conflicts()]).toEqual([105, []]);
   });
 
   it('leaves what the node has written since, and happens once', async () => {
