@@ -215,7 +215,8 @@ test(
   'a PAM module, and an upgrade of a package with edited settings, are no conflict either',
   async () => {
     await on('n1', `runuser -u ann -- cp -r ${fetchPackages()} /tmp && echo 'site 7777/tcp' >> /etc/services`);
-    await on('n1', 'DEBIAN_FRONTEND=noninteractive dpkg --force-confold -i /tmp/packages/*.deb > /dev/null');
+    const install = 'DEBIAN_FRONTEND=noninteractive dpkg --force-confold -i /tmp/packages/*.deb > /dev/null';
+    await onConsole(lab, 'n1', install, bootSeconds);
     expect(await on('n1', packageState)).toBe('krb5\nnewer\nnewer\nsite');
     expect.soft(await logIn('stays', 'n1')).toBe('n1');
     await expectHealthy([], []);
