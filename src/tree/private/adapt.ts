@@ -7,6 +7,7 @@ import { journalFormat } from './changes.ts';
 import { findEdits, isInPlace } from './edits.ts';
 import { type ImageHistory, inferOrigins, type StoredBase } from './infer-origins.ts';
 import { type Copier, detach, endangered, withoutData } from './keeping/detach.ts';
+import { dropRebuiltCaches } from './keeping/rebuilt-caches.ts';
 import { mergeable, mergeDirectories } from './merge-directories.ts';
 import { lostOrigin } from './origins.ts';
 import type { PrivateState } from './private-state.ts';
@@ -79,6 +80,7 @@ function* onOtherVersion(before: Root, next: Base, copy: Copier): Steps<Root> {
     yield* doubtMoved(before);
     return before;
   }
+  yield* dropRebuiltCaches(before);
   yield* detach(before, yield* endangered(before, next), copy);
   const after = { ...before, base: next, state: yield* rebase({ ...before, base: next }, before.base) };
   yield* renumber(before, after);

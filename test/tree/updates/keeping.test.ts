@@ -44,6 +44,16 @@ describe("a file that equals the image's", () => {
   });
 });
 
+it.each([
+  ['the same as the image had follows the image', 'one', 'two', []],
+  ['another stays, as a conflict', 'mine', 'mine', ['/etc/ld.so.cache changed changed']],
+])("of the linker's cache that a boot has rebuilt, %s", async (_what, rebuilt, text, conflicts) => {
+  node = await TestNode.booted({ '/etc/ld.so.cache': 'one' });
+  await node.replace('/etc/ld.so.cache', rebuilt);
+  await node.boot(imageOf({ '/etc/ld.so.cache': 'two' }));
+  expect([await node.text('/etc/ld.so.cache'), node.conflicts()]).toEqual([text, conflicts]);
+});
+
 describe('a moved directory of the image', () => {
   const solver = { '/opt/solver/bin/solve': 'one', '/opt/solver/notes': 'one', '/srv': {} };
 

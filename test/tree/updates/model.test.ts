@@ -361,14 +361,16 @@ it('whatever a node has changed stays, or is kept and named', { timeout: 3_000_0
     fc.asyncProperty(layout, steps, async (first, all) => {
       const [node, witness, images] = [await TestNode.booted(first), new Witness(), [first]];
       try {
+        witness.given(itemsOf(first), await viewOf(node), []);
         for (const each of all) {
           if ('at' in each && each.do !== 'revert') {
             await doWitnessed(node, witness, images.at(-1) ?? {}, each);
             continue;
           }
           const named = await serveWitnessed(node, images, each);
-          witness.given(itemsOf(images.at(-1) ?? {}));
-          expect(witness.losses(await viewOf(node), named)).toEqual([]);
+          const view = await viewOf(node);
+          const hidden = witness.given(itemsOf(images.at(-1) ?? {}), view, conflictPaths(node));
+          expect({ lost: witness.losses(view, named), hidden }).toEqual({ lost: [], hidden: [] });
           if (each.do.startsWith('revert')) witness.givenBack((at) => named.some((top) => isBelow(at, top)));
           expectRightLinks(node);
         }

@@ -19,6 +19,8 @@ const discarded = '/.farm-discarded';
 
 export class Witness {
   private readonly claims = new Map<string, Claim>();
+  /** Each path with each text that an image has had there. */
+  private readonly offered = new Set<string>();
 
   /** Records that the node has written, made or linked the item that it sees at `path`. */
   made(path: string, view: View, isWritten = false): void {
@@ -56,9 +58,21 @@ export class Witness {
     }
   }
 
-  /** Call with each new image. */
-  given(image: ReadonlyMap<string, Item>): void {
+  /**
+   * Call with each new image. Returns the paths at which it has a text for the first time, although the node does not
+   * see that, and none of the `conflicts` says so.
+   */
+  given(image: ReadonlyMap<string, Item>, view: View, conflicts: readonly string[]): readonly string[] {
     this.release((path) => this.claims.get(path)?.removed === 'own' && image.has(path));
+    const texts = [...image].map(([path, { text }]) => ({
+      path,
+      text: text?.startsWith('= ') ? image.get(text.slice(2))?.text : text,
+    }));
+    const fresh = texts.filter(({ path, text }) => text !== undefined && !this.offered.has(`${path} ${text}`));
+    for (const { path, text } of fresh) this.offered.add(`${path} ${text}`);
+    return fresh
+      .filter(({ path, text }) => view.get(path)?.text !== text && !conflicts.some((top) => isBelow(path, top)))
+      .map(({ path }) => path);
   }
 
   private release(isReleased: (path: string) => boolean): void {
