@@ -59,8 +59,12 @@ export function originOf(digest: Digest, { mode, uid, gid }: Permissions, overri
 }
 
 /** Makes a name a conflict, because the node had files of the base there that could not be kept. */
-export function lostOrigin(object: Permissions, earlier?: Origin): Origin {
-  return originOf(isDirectoryDigest(earlier?.digest) ? `d${lostMark}` : lostMark, object);
+export function lostOrigin(object: PrivateObject, earlier?: Origin): Origin {
+  // A directory with such a digest does not merge, which would end the conflict.
+  return originOf(
+    object.kind === 'directory' || isDirectoryDigest(earlier?.digest) ? `d${lostMark}` : lostMark,
+    object,
+  );
 }
 
 /** Returns an object's overrides after a SETATTR. A value that the node has changed is its own, whatever it is. */

@@ -72,6 +72,13 @@ describe('a moved directory of the image', () => {
     expect(node.conflicts()).toEqual(['/opt/solver removed changed']);
   });
 
+  it('stays linked with a name that the node has given to one of its files', async () => {
+    await move();
+    await node.link('/srv/old/notes', '/notes');
+    await node.boot(imageOf({ ...solver, '/opt/solver/bin/solve': 'two' }));
+    expect([await node.text('/notes'), node.id('/notes')]).toEqual(['one', node.id('/srv/old/notes')]);
+  });
+
   it('keeps a file deep inside it that an overlay replaces', async () => {
     await move();
     await node.replaceBase(graft(node.store.base, [overlay('opt/solver/bin/solve', 'two')]));
@@ -103,8 +110,8 @@ describe('a moved directory of the image', () => {
   it('is a conflict if the booted version is gone, until it is kept', async () => {
     await move();
     node.stored = [];
-    await node.boot(imageOf({ '/srv': {} }));
-    expect(node.conflicts()).toEqual(['/srv/old changed removed']);
+    await node.boot(imageOf({ '/srv/old': {} }));
+    expect(node.conflicts()).toEqual(['/srv/old changed changed']);
     await node.keep();
     expect(node.conflicts()).toEqual([]);
   });

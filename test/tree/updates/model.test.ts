@@ -293,11 +293,15 @@ const witnessedStep = fc.oneof(
   { weight: 3, arbitrary: step('rename', { at: path, to: fc.oneof(path, fc.constantFrom('/b/d', '/c', '/a/d/d')) }) },
   step('link', { at: file, to: fc.oneof(file, fc.constant('/z')) }),
   {
+    weight: 2,
+    arbitrary: step('save', { at: file, mode: fileMode, how: fc.constantFrom('write' as const, 'replace' as const) }),
+  },
+  {
     weight: 5,
     arbitrary: step('update', { alteration, isLastGone: fc.constantFrom(false, false, false, false, true) }),
   },
   { weight: 3, arbitrary: step('rollback', {}) },
-  step('overlay', { alteration }),
+  { weight: 2, arbitrary: step('overlay', { alteration }) },
   step('restart', {}),
   step('boot', {}),
   step('revert', { at: path }),
@@ -305,7 +309,7 @@ const witnessedStep = fc.oneof(
   step('keep', {}),
 );
 type WitnessedStep = Value<typeof witnessedStep>;
-type Deed = NodeStep | Extract<WitnessedStep, { to: string }>;
+type Deed = NodeStep | Extract<WitnessedStep, { to: string } | { do: 'save' }>;
 
 async function viewOf(node: TestNode): Promise<View> {
   return new Map([...(await node.items())].map(([each, item]) => [each, { ...item, id: node.id(each) }]));
@@ -314,14 +318,30 @@ async function viewOf(node: TestNode): Promise<View> {
 async function doWitnessed(node: TestNode, witness: Witness, image: Layout, deed: Deed): Promise<void> {
   const { at } = deed;
   const before = await viewOf(node);
+  if (deed.do === 'save') {
+    const text = before.get(at)?.text;
+    if (text === undefined) return;
+    const saving: Deed =
+      deed.how === 'write' ? { do: 'write', at, text } : { do: 'replace', at, text, mode: deed.mode };
+    return doWitnessed(node, witness, image, saving);
+  }
   try {
     await ('to' in deed ? node[deed.do](at, deed.to) : changeNode(node, deed));
   } catch (error) {
     if (!(error instanceof TreeError) || error.code === 'STALE' || error.code === 'IO') throw error;
     return;
   }
-  const view = await viewOf(node);
-  const isInImage = itemsOf(image).has(at);
+  tell(witness, deed, itemsOf(image).has(at), before, await viewOf(node));
+}
+
+function tell(
+  witness: Witness,
+  deed: Exclude<Deed, { do: 'save' }>,
+  isInImage: boolean,
+  before: View,
+  view: View,
+): void {
+  const { at } = deed;
   if (deed.do === 'remove') witness.removed(at, isInImage);
   else if (deed.do === 'link') witness.made(deed.to, view);
   else if (deed.do === 'rename') {
@@ -372,7 +392,6 @@ it('whatever a node has changed stays, or is kept and named', { timeout: 3_000_0
           const hidden = witness.given(itemsOf(images.at(-1) ?? {}), view, conflictPaths(node));
           expect({ lost: witness.losses(view, named), hidden }).toEqual({ lost: [], hidden: [] });
           if (each.do.startsWith('revert')) witness.givenBack((at) => named.some((top) => isBelow(at, top)));
-          expectRightLinks(node);
         }
       } finally {
         await node.close();

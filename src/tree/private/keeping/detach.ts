@@ -34,7 +34,7 @@ export const withoutData: Copier = function* (sources) {
 export interface Endangered {
   /** The names that must lead to an object of the node's own. */
   readonly chosen: readonly Edit[];
-  /** All names of the objects that the node has changed, by id. */
+  /** The names that go with a file, by its id: those that the node has given it, and all if it has changed the file. */
   readonly names: ReadonlyMap<ObjectId, readonly Edit[]>;
 }
 
@@ -68,12 +68,13 @@ export function* endangered(root: Root, next: Base): Steps<Endangered> {
   const chosen: Edit[] = [];
   yield* forEach(edits, (edit) => {
     const { id = firstPrivateId } = edit;
-    const isFile = state.objects.kind(id) !== 'directory';
-    if (isFile && isChanged(state.objects.get(id))) names.set(id, [...(names.get(id) ?? []), edit]);
+    const isChangedFile = state.objects.kind(id) !== 'directory' && isChanged(state.objects.get(id));
+    if (isChangedFile || (state.objects.kind(id) !== 'directory' && !isInPlace(edit)))
+      names.set(id, [...(names.get(id) ?? []), edit]);
     if (!suspects.has(id) || isSillyName(edit.name)) return;
     const isWritten = typeof state.objects.get(id)?.content === 'number';
     const wouldChange = !isInPlace(edit) && !isWritten && differing.has(id);
-    if (wouldChange || (names.has(id) && !keepsName(root, next, edit))) chosen.push(edit);
+    if (wouldChange || (isChangedFile && !keepsName(root, next, edit))) chosen.push(edit);
   });
   return { chosen, names };
 }
@@ -121,7 +122,6 @@ function* isSameTree(root: Root, one: BaseObject, next: Base, other: BaseObject 
 export function* detach(root: Root, { chosen, names }: Endangered, copy: Copier): Steps {
   const detacher = new Detacher(root);
   for (const edit of chosen) yield* detacher.replace(edit);
-  // The node's changes show under all names of a file, so these go together.
   for (const [id, edits] of names) {
     if (edits.some(({ directory }) => detacher.has(directory)) || detacher.has(id))
       for (const edit of edits) yield* detacher.replace(edit);
