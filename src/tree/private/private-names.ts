@@ -1,6 +1,7 @@
 // A node's entries and whiteouts in one directory, indexed to scale to millions of names.
 import { firstPrivateId, lastPrivateNumber } from '../base.ts';
 import { TextIndex } from '../large-maps.ts';
+import { sharedText } from '../shared-text.ts';
 import type { DirectoryEntry, Name, ObjectId } from '../tree.ts';
 import type { Origin } from './rows.ts';
 
@@ -146,7 +147,7 @@ export class PrivateNames {
   setOrigin(name: Name, origin: Origin | undefined): void {
     if (origin === undefined) return;
     this.origins ??= new Map();
-    this.origins.set(name, origin);
+    this.origins.set(sharedText(name), { ...origin, digest: sharedText(origin.digest) });
   }
 
   hide(name: Name): void {

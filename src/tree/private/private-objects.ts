@@ -2,6 +2,7 @@
 // which the garbage collector need not scan.
 import { NumberMap } from '../large-maps.ts';
 import { RowTable } from '../row-table.ts';
+import { sharedText } from '../shared-text.ts';
 import type { Kind, ObjectId, Timestamp } from '../tree.ts';
 import type { OwnFile, PrivateObject } from './rows.ts';
 import { contentColumn, fileColumns, isOwnFile, readRow, writeRow } from './rows.ts';
@@ -87,7 +88,7 @@ class OtherObjects {
     scratchRow[fileColumns + 1] = file.below.nanoseconds;
     const row = this.copies.allocate();
     this.copies.write(row, scratchRow);
-    this.origins[row] = file.origin;
+    this.origins[row] = file.origin && sharedText(file.origin);
     return row;
   }
 

@@ -3,6 +3,7 @@
 import { firstPrivateId } from '../base.ts';
 import { NumberMap } from '../large-maps.ts';
 import { NumberSeries } from '../number-series.ts';
+import { sharedText } from '../shared-text.ts';
 import type { Name, ObjectId } from '../tree.ts';
 import type { Change, Start } from './changes.ts';
 import { IdAllocator } from './id-allocator.ts';
@@ -107,7 +108,7 @@ export class PrivateState {
     const before = this.set(object)?.content;
     if (id < firstPrivateId) this.dropped.delete(id);
     this.written.delete(id);
-    if (path !== undefined) this.paths.set(id, path);
+    if (path !== undefined) this.paths.set(id, sharedText(path));
     this.ids.used(id);
     if (typeof content === 'number') this.nextContent = Math.max(this.nextContent, content + 1);
     return typeof before === 'number' && before !== content ? before : undefined;
@@ -120,7 +121,7 @@ export class PrivateState {
     this.names.delete(id);
     this.written.delete(id);
     if (id < firstPrivateId) this.dropped.add(id);
-    if (path !== undefined) this.paths.set(id, path);
+    if (path !== undefined) this.paths.set(id, sharedText(path));
     return typeof object?.content === 'number' ? object.content : undefined;
   }
 
