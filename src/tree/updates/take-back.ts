@@ -174,7 +174,7 @@ function makeDirectories(draft: Draft, names: readonly string[]): ObjectId | und
   return directory;
 }
 
-/** Removes the base's directories as `rm -r` would. Their files follow when the draft's links are counted. */
+/** Marks the base's directories as removed. Their files follow when the draft's links are counted. */
 function* dropDirectories(draft: Draft, top: BaseObject): Steps {
   if (top.directory === undefined) return;
   for (const { id } of top.directory.raw.values()) {
