@@ -89,13 +89,14 @@ export function directoryOverrides(directory: PrivateObject): Overrides {
 }
 
 /**
- * Gives a copy the base's owner and mode, except for those that the node has set. A file that the node has written keeps
- * its own, since the base's could disclose it or make it setuid.
+ * Gives a copy the base's owner and mode, except for those that the node has set. A file that the node has written takes
+ * only a stricter mode, since anything else could disclose it or make it setuid.
  */
 export function withBasePermissions(object: PrivateObject, below: BaseObject): PrivateObject {
   const changed = permissionKeys.filter((key) => object.overrides?.[key] === undefined && object[key] !== below[key]);
   if (changed.length === 0) return object;
   const valuesOf = (from: Permissions) => Object.fromEntries(changed.map((key) => [key, from[key]]));
-  if (typeof object.content === 'number') return { ...object, overrides: { ...object.overrides, ...valuesOf(object) } };
-  return { ...object, ...valuesOf(below) };
+  const isStricter = changed.every((key) => key === 'mode') && (below.mode & ~object.mode) === 0;
+  if (typeof object.content !== 'number' || isStricter) return { ...object, ...valuesOf(below) };
+  return { ...object, overrides: { ...object.overrides, ...valuesOf(object) } };
 }

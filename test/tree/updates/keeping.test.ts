@@ -142,6 +142,16 @@ describe('a file whose mode the node has set', () => {
   });
 });
 
+it('a written file takes a stricter mode from the image, but no other', async () => {
+  const withMode = (mode: number) => imageOf({ '/app.conf': { text: 'image', mode } });
+  node = await TestNode.booted({ '/app.conf': 'image' });
+  await node.write('/app.conf', 'password');
+  await node.boot(withMode(0o640));
+  expect([(await node.item('/app.conf')).mode, node.conflicts()]).toEqual([0o640, []]);
+  await node.boot(withMode(0o644));
+  expect([(await node.item('/app.conf')).mode, node.conflicts()]).toEqual([0o640, ['/app.conf mode changed']]);
+});
+
 it("a written log does not take the image's new owner, and that is a conflict", async () => {
   node = await TestNode.booted({ '/var/log/app': 'empty' });
   await node.write('/var/log/app', 'logged');

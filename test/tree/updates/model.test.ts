@@ -349,7 +349,7 @@ function tell(
   } else if (deed.do === 'chmod' || deed.do === 'chown') {
     const key = deed.do === 'chmod' ? 'mode' : 'uid';
     if (before.get(at)?.[key] !== view.get(at)?.[key]) witness.set(at, key, view);
-  } else witness.made(at, view, deed.do !== 'mkdir');
+  } else witness.made(at, view, deed.do !== 'mkdir', deed.do !== 'write' || !before.has(at));
 }
 
 const conflictPaths = (node: TestNode) => node.conflicts().map((line) => line.split(' ')[0] ?? '');

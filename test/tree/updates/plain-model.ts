@@ -143,8 +143,9 @@ export class PlainModel {
       this.changes.set(path, change);
     }
     if (change.how !== 'edited') return;
-    // A written file keeps the permissions that it has.
-    for (const key of seen === undefined ? [] : keys)
+    // A written file keeps its permissions, unless the image has only made the mode stricter.
+    const isStricter = (change.set?.uid !== undefined || item.uid === below.uid) && (below.mode & ~item.mode) === 0;
+    for (const key of seen === undefined || isStricter ? [] : keys)
       if (item[key] !== below[key]) change.set = { ...change.set, [key]: change.set?.[key] ?? item[key] };
     const { set } = change;
     const [mode = 0, uid = 0] = keys.map((key) => (set?.[key] === undefined ? below[key] : item[key]));

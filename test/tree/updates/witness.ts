@@ -13,6 +13,8 @@ interface Claim {
   readonly removed?: 'given' | 'own';
   /** The node has written this text itself. */
   readonly isWritten?: boolean;
+  /** The node has chosen the mode. Otherwise the image may still take rights away from a file. */
+  readonly hasMode?: boolean;
 }
 
 const discarded = '/.farm-discarded';
@@ -23,10 +25,10 @@ export class Witness {
   private readonly offered = new Set<string>();
 
   /** Records that the node has written, made or linked the item that it sees at `path`. */
-  made(path: string, view: View, isWritten = false): void {
+  made(path: string, view: View, isWritten = false, isNew = false): void {
     for (const each of isWritten ? namesOf(path, view) : [path]) {
       const { id: _, ...item } = view.get(each) ?? {};
-      this.claims.set(each, { item, isWritten });
+      this.claims.set(each, { item, isWritten, hasMode: isNew || this.claims.get(each)?.hasMode === true });
     }
   }
 
@@ -34,7 +36,11 @@ export class Witness {
   set(path: string, key: 'mode' | 'uid', view: View): void {
     for (const each of namesOf(path, view)) {
       const claim = this.claims.get(each);
-      this.claims.set(each, { ...claim, item: { ...claim?.item, [key]: view.get(each)?.[key] } });
+      this.claims.set(each, {
+        ...claim,
+        item: { ...claim?.item, [key]: view.get(each)?.[key] },
+        hasMode: key === 'mode' || claim?.hasMode === true,
+      });
     }
   }
 
@@ -52,9 +58,9 @@ export class Witness {
     this.removed(from, isInImage);
     this.release((each) => isBelow(each, to));
     for (const each of view.keys()) if (isBelow(each, to)) this.made(each, view);
-    for (const [each, { removed, isWritten }] of moved) {
+    for (const [each, { removed, isWritten = false, hasMode = false }] of moved) {
       const path = to + each.slice(from.length);
-      this.claims.set(path, removed ? { removed: 'own' } : { ...this.claims.get(path), isWritten: isWritten === true });
+      this.claims.set(path, removed ? { removed: 'own' } : { ...this.claims.get(path), isWritten, hasMode });
     }
   }
 
@@ -105,7 +111,9 @@ function namesOf(path: string, view: View): readonly string[] {
   return [...view].filter(([, { id }]) => id === view.get(path)?.id).map(([each]) => each);
 }
 
-function holds({ item }: Claim, seen: Item | undefined): boolean {
+function holds({ item, hasMode }: Claim, seen: Item | undefined): boolean {
   if (item === undefined || seen === undefined) return item === seen;
-  return (['text', 'mode', 'uid'] as const).every((key) => !(key in item) || item[key] === seen[key]);
+  const isStricter = !hasMode && seen.text !== undefined && (seen.mode & ~(item.mode ?? 0)) === 0;
+  const keys = isStricter ? (['text', 'uid'] as const) : (['text', 'mode', 'uid'] as const);
+  return keys.every((key) => !(key in item) || item[key] === seen[key]);
 }
