@@ -1,5 +1,6 @@
 // Makes the keys, users, hosts and mounts of farm.yaml hold in a node's root, whatever the node has written
 // (docs/decisions/overlays.md).
+import { setTimeout as delay } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../base/clock.ts';
 import { errorMessage, FarmError } from '../../base/errors.ts';
@@ -32,6 +33,8 @@ const pamLines = ['auth', 'password'].flatMap((type) =>
 
 const maxAttempts = 3;
 const maxNamed = 10;
+/** A node must be able to read its root while the disk is frozen, so it does not wait longer for farm's own records. */
+const maxWriteWaitMs = 1000;
 const diskHint = "check the server's disk; farm tries again when the node boots or farm.yaml is saved";
 
 /** Returns true if the base's changes at `path` reach a node that has changed it too. */
@@ -81,6 +84,7 @@ class Enforcement {
   private readonly node: string;
   private readonly isBoot: boolean;
   private readonly notices: Notice[] = [];
+  private readonly writes: Promise<void>[] = [];
   private last: LastGiven = new Map();
   /** A file that could not be corrected keeps its entry of `last`. */
   private next = new Map<string, GivenEntry>();
@@ -108,9 +112,14 @@ class Enforcement {
     await this.attempt('etc/ssh', () => this.checkRootAccess());
     await this.attempt('etc', async () => {
       this.notices.push(...(await correctionNotices(files)));
-      if (!isDeepStrictEqual(this.next, this.last)) await storeLastGiven(farm.directory, node, this.next);
+      if (!isDeepStrictEqual(this.next, this.last)) this.store(() => storeLastGiven(farm.directory, node, this.next));
     });
-    return this.notices;
+    await Promise.race([Promise.all(this.writes), delay(maxWriteWaitMs, undefined, { ref: false })]);
+    return [...this.notices];
+  }
+
+  private store(write: () => Promise<void>): void {
+    this.writes.push(this.attempt('etc', () => this.files.besideTree(write), 1));
   }
 
   private async attempt(path: string, step: () => Promise<void>, attemptsLeft = maxAttempts): Promise<void> {
@@ -156,7 +165,7 @@ class Enforcement {
     const former = linesGivenAs(record, givenNames(record, homeKeysPath, this.files.client));
     const { readsFarmKeys, notices } = await checkRootAccess(this.files, former);
     this.notices.push(...notices);
-    if (this.isBoot || !readsFarmKeys) await markKeyReader(this.farm.directory, this.node, readsFarmKeys);
+    if (this.isBoot || !readsFarmKeys) this.store(() => markKeyReader(this.farm.directory, this.node, readsFarmKeys));
   }
 
   private async reclaim(paths: readonly string[]): Promise<void> {

@@ -58,6 +58,11 @@ export class NodeFiles {
     this.clock = clock;
   }
 
+  /** Runs a write to a file beside the tree's journal, after earlier ones, and as a job of that disk. */
+  besideTree(write: () => Promise<void>): Promise<void> {
+    return this.store.copying(write);
+  }
+
   get root(): Root {
     return this.store.root;
   }
