@@ -44,7 +44,7 @@ export function overlayTake(): Command {
         console.log(written);
       }
       console.log(
-        `${from} keeps its own copy, until its next boot finds it unchanged; to remove it now, run: farm private revert ${from} ${shellWord(printable(path.startsWith('/') ? path : `/${path}`))}`,
+        `${from} keeps its own copy, which would hide your later edits; to remove it, run: farm private revert ${from} ${shellWord(printable(path.startsWith('/') ? path : `/${path}`))}`,
       );
     });
 }
