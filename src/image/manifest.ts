@@ -20,6 +20,11 @@ export interface ImageManifest {
   readonly from?: string;
   /** Upper bound on all timestamps in the image, in seconds since 1970. */
   readonly epoch: number;
+  /**
+   * True if the overlays over this version get times whose seconds tell of their contents. Absent before 0.6.0, so that
+   * an upgrade changes no time under a running node.
+   */
+  readonly hashesTimes?: boolean | undefined;
   readonly kernel: { readonly release: string; readonly package: string; readonly packageVersion: string };
   /** Kernel arguments that its nodes need, by their kind of root. Absent if they need none. */
   readonly kernelArgs?: Readonly<Record<'nfs' | 'ram', readonly string[]>> | undefined;

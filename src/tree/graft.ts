@@ -31,13 +31,20 @@ export interface Grafted extends Base {
   readonly misplaced: readonly { readonly file: OverlayFile; readonly why: string }[];
 }
 
+const pythonModule = /\.py(\$\$.*)?$/;
+
 /** An untagged file replaces the image's file of that name; a tagged one adds a version. */
 export function graft(image: Base, files: readonly OverlayFile[]): Grafted {
   return runToCompletion(grafting(image, files));
 }
 
-/** Incremental version of `graft`. */
-export function* grafting(image: Base, files: readonly OverlayFile[]): Steps<Grafted> {
+/**
+ * Incremental version of `graft`. With `keepsSeconds`, only the nanoseconds of the times tell of the contents, and the
+ * seconds are the image's. Python modules are exempt, since a node would run their old bytecode even after a reboot.
+ */
+export function* grafting(image: Base, files: readonly OverlayFile[], keepsSeconds = false): Steps<Grafted> {
+  const shown = (hashed: Timestamp, ofImage: Timestamp | undefined): Timestamp =>
+    keepsSeconds && ofImage !== undefined ? { ...hashed, seconds: ofImage.seconds } : hashed;
   const changed = new Map<ObjectId, BaseObject>();
   const children = new Map<ObjectId, Map<Name, DirectoryEntry>>();
   const object = (id: ObjectId): BaseObject | undefined => changed.get(id) ?? image.object(id);
@@ -112,7 +119,9 @@ export function* grafting(image: Base, files: readonly OverlayFile[]): Steps<Gra
       misplaced.push({ file, why: parent });
       continue;
     }
-    add(parent, objectFromOverlayFile(file, newId(file.path), parent, file.path.slice(slash + 1)));
+    const hashed = contentTime(file.body);
+    const time = pythonModule.test(file.path) ? hashed : shown(hashed, image.object(image.root)?.mtime);
+    add(parent, objectFromOverlayFile(file, newId(file.path), parent, file.path.slice(slash + 1), time));
     bytes += file.size;
   }
   let { byUser } = image;
@@ -124,7 +133,7 @@ export function* grafting(image: Base, files: readonly OverlayFile[]): Steps<Gra
     const links = 2 + entries.filter((entry) => object(entry.id)?.kind === 'directory').length;
     const created = new BaseDirectory(entries);
     byUser ||= created.tags.byUser;
-    const time = directoryTime(directory.mtime, entries);
+    const time = shown(directoryTime(directory.mtime, entries), directory.mtime);
     changed.set(id, { ...directory, links, mtime: time, ctime: time, directory: created });
   }
   const objectCount = image.objectCount + changed.size;
@@ -154,9 +163,14 @@ function resolveSymlinkTarget(base: Base, link: BaseObject): string {
   return from.join('/');
 }
 
-function objectFromOverlayFile(file: OverlayFile, id: ObjectId, parent: ObjectId, name: Name): BaseObject {
+function objectFromOverlayFile(
+  file: OverlayFile,
+  id: ObjectId,
+  parent: ObjectId,
+  name: Name,
+  time: Timestamp,
+): BaseObject {
   const { body } = file;
-  const time = contentTime(body);
   return {
     id,
     kind: body.kind === 'symlink' ? 'symlink' : 'file',
@@ -190,5 +204,6 @@ function contentTime(body: OverlayFile['body']): Timestamp {
 /** The time changes exactly when the entries do, or the image's time of the directory. */
 function directoryTime(time: Timestamp, entries: readonly DirectoryEntry[]): Timestamp {
   const listing = entries.map(({ id, name }) => `${id}\0${name}\0`).join('');
-  return hashedTime(createHash('sha256').update(`${time.seconds}\0${listing}`).digest());
+  const timeOf = (text: string): Timestamp => hashedTime(createHash('sha256').update(text).digest());
+  return { ...timeOf(listing), seconds: timeOf(`${time.seconds}\0${listing}`).seconds };
 }

@@ -65,6 +65,7 @@ export async function makeImage(
     ]),
   );
   const manifest: ImageManifest = {
+    hashesTimes: true,
     name,
     format: 1,
     suite: 'trixie',

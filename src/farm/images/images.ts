@@ -35,7 +35,7 @@ export interface PackedRoot {
 }
 
 /** The parts of a manifest that each boot plan needs. */
-type BootFacts = Pick<ImageManifest, 'kernelArgs' | 'missingLoaders'>;
+type BootFacts = Pick<ImageManifest, 'kernelArgs' | 'missingLoaders' | 'hashesTimes'>;
 
 export class Images {
   private readonly directory: string;
@@ -87,7 +87,11 @@ export class Images {
     if (!this.bootFacts.has(version) && versionPattern.test(version)) {
       const manifest = readManifest(join(this.directory, version));
       if (manifest !== undefined)
-        this.bootFacts.set(version, { kernelArgs: manifest.kernelArgs, missingLoaders: manifest.missingLoaders });
+        this.bootFacts.set(version, {
+          kernelArgs: manifest.kernelArgs,
+          missingLoaders: manifest.missingLoaders,
+          hashesTimes: manifest.hashesTimes,
+        });
     }
     return this.bootFacts.get(version);
   }
@@ -136,7 +140,8 @@ export class Images {
     const adapted = adaptOverlay(owned, new RootView(image), isOwn);
     const overlay = [...openrcFiles(image), ...withImageContents(adapted, image)];
     const snapshot = this.snapshot(image.version, files);
-    return yield* grafting(image, snapshot === undefined ? overlay : [...overlay, snapshot]);
+    const keepsSeconds = this.bootFactsOf(image.version)?.hashesTimes !== true;
+    return yield* grafting(image, snapshot === undefined ? overlay : [...overlay, snapshot], keepsSeconds);
   }
 
   /** Returns the tree of a version without overlays; undefined if there is no such version. Throws `image.damaged`. */

@@ -32,6 +32,7 @@ export async function finalizeImage(
     format: 1,
     suite,
     epoch,
+    hashesTimes: true,
     kernel,
     contents,
     ...rest,
