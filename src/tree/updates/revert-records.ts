@@ -1,33 +1,29 @@
 // Stores the revert that waits for a node's next boot, and what the last revert took. Both are files in the node's own
 // tree, so they change atomically with it, and go wherever a backup or a rename takes the tree.
+//
+// Root on the node can write these files too. So the journal has the digest of each, as the origin of its name, and a
+// file with another digest is never parsed.
 import { WireError } from '../../base/errors.ts';
 import { readJson, signed } from '../../base/fields.ts';
-import { enumOf, inner, integerIn, listOf, objectSchema, optional, refined, textUpTo } from '../../base/schema.ts';
+import { enumOf, inner, integerIn, listOf, objectSchema, optional, textUpTo } from '../../base/schema.ts';
 import type { Steps } from '../../base/steps.ts';
-import { contentOf, entryOf, idAt, objectOf, type Root } from '../private/root.ts';
+import { contentDigest, type Digest, fitsSize } from '../digest.ts';
+import { contentOf, entryOf, objectOf, type Root } from '../private/root.ts';
 import { readingText } from '../text-content.ts';
-import { nameMax, type ObjectId } from '../tree.ts';
+import type { ObjectId } from '../tree.ts';
 import type { Draft } from './draft.ts';
 import { discardedDirectoryName, makeDiscardedDirectory } from './restore.ts';
 
 /** The file lies beside /.farm-discarded, so that emptying that directory cancels nothing. */
 const waitingName = '.farm-discarded-at-boot';
 const lastName = 'last-revert.json';
-/** Enough for a million paths. */
-const maxRecordBytes = 256 * 1024 ** 2;
 
 const all = Number.POSITIVE_INFINITY;
 const text = textUpTo(all);
-/** Root on the node can write these files, so they are checked like any other input. */
-const path = refined(text, isPath, 'is no absolute path');
+const path = text;
 const paths = listOf(all, path);
 const id = optional(integerIn(0, 2 ** 32 - 1));
 const overrides = { mode: optional(signed), uid: optional(signed), gid: optional(signed) };
-
-function isPath(value: string): boolean {
-  const [first, ...names] = value.split('/');
-  return first === '' && names.every((name) => name.length <= nameMax && !/^\.{0,2}$|\0|[^\0-\xff]/.test(name));
-}
 
 const taken = listOf(
   all,
@@ -63,9 +59,8 @@ export type WaitingRecord = ReturnType<typeof readWaiting>;
 
 /** A damaged record counts as lapsed, so it does nothing, and the commands name it. */
 export function* waitingRecord(root: Root): Steps<WaitingRecord | undefined> {
-  const file = entryOf(root, root.base.root, waitingName);
-  if (file === undefined) return undefined;
-  return (yield* reading(root, file, readWaiting)) ?? { lapsed: [`/${waitingName}`] };
+  if (entryOf(root, root.base.root, waitingName) === undefined) return undefined;
+  return (yield* reading(root, root.base.root, waitingName, readWaiting)) ?? { lapsed: [`/${waitingName}`] };
 }
 
 export function* storeWaiting(draft: Draft, record: WaitingRecord | undefined): Steps {
@@ -74,18 +69,32 @@ export function* storeWaiting(draft: Draft, record: WaitingRecord | undefined): 
 
 /** Returns undefined if the record is missing or damaged. */
 export function* lastTaken(root: Root): Steps<readonly TakenRecord[] | undefined> {
-  const file = idAt(root, `/${discardedDirectoryName(root)}/${lastName}`);
-  return file === undefined ? undefined : (yield* reading(root, file, readLast))?.taken;
+  const directory = entryOf(root, root.base.root, discardedDirectoryName(root));
+  return directory === undefined ? undefined : (yield* reading(root, directory, lastName, readLast))?.taken;
 }
 
 export function* storeLastTaken(draft: Draft, records: readonly TakenRecord[] | undefined): Steps {
   yield* storing(draft, makeDiscardedDirectory(draft), lastName, records && { taken: records });
 }
 
-function* reading<Value>(root: Root, file: ObjectId, read: (value: unknown) => Value): Steps<Value | undefined> {
-  if ((objectOf(root, file)?.size ?? 0) > maxRecordBytes) return undefined;
+function digestOf(json: string): Steps<Digest> {
+  return contentDigest({ kind: 'bytes', bytes: Buffer.from(json, 'latin1') });
+}
+
+function* reading<Value>(
+  root: Root,
+  directory: ObjectId,
+  name: string,
+  read: (value: unknown) => Value,
+): Steps<Value | undefined> {
+  const file = entryOf(root, directory, name);
+  const digest = root.state.names.get(directory)?.origins?.get(name)?.digest;
+  if (file === undefined || digest === undefined || !fitsSize(digest, objectOf(root, file)?.size ?? 0))
+    return undefined;
+  const json = yield* readingText(contentOf(root, file));
+  if ((yield* digestOf(json)) !== digest) return undefined;
   try {
-    return readJson(yield* readingText(contentOf(root, file)), read);
+    return readJson(json, read);
   } catch (error) {
     if (error instanceof WireError) return undefined;
     throw error;
@@ -97,5 +106,8 @@ function* storing(draft: Draft, directory: ObjectId, name: string, record: objec
   // A directory that the node has made under this name keeps its contents under another.
   if (old !== undefined && draft.object(old).kind === 'directory') draft.link(directory, `${name}-${old}`, old);
   if (old !== undefined) draft.unname(directory, name);
-  if (record !== undefined) yield* draft.writing(directory, name, Buffer.from(JSON.stringify(record), 'latin1'));
+  if (record === undefined) return;
+  const json = JSON.stringify(record);
+  yield* draft.writing(directory, name, Buffer.from(json, 'latin1'));
+  draft.state.names.get(directory)?.setOrigin(name, { digest: yield* digestOf(json) });
 }

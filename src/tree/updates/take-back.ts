@@ -36,7 +36,8 @@ export function* takeBack(draft: Draft, steps: Plan['steps']): Steps<string | un
 
 function* accountsIn(root: Root, path: string): Steps<readonly { readonly name: string; readonly id: number }[]> {
   const lines = (yield* bothVersions(root, path)).own.map((line) => line.split(':'));
-  return lines.map(([name = '', , id]) => ({ name, id: Number.parseInt(id ?? '', 10) }));
+  const valid = lines.filter(([, , id = '']) => /^\d+$/.test(id) && Number(id) < 2 ** 32);
+  return valid.map(([name = '', , id]) => ({ name, id: Number(id) }));
 }
 
 /** Copies owner and mode from a directory of the base to the one that hides it. */

@@ -236,11 +236,25 @@ describe('a waiting revert', () => {
     expect(await visible()).toMatchObject(before);
   });
 
-  it('does nothing if the node has damaged its record', async () => {
+  const record = '/.farm-discarded-at-boot';
+  const deletion = (more: object) => JSON.stringify({ undo: [{ path: '/etc/shells', was: 'deletion', ...more }] });
+
+  it.each<[string, (text: string) => Promise<void>]>([
+    ['cut', (text) => node.write(record, text.slice(0, -1))],
+    ['edited', (text) => node.write(record, text.replaceAll('/etc/motd', '/etc/mote'))],
+    ['replaced', () => node.replace(record, deletion({}))],
+    ['put a fraction into', () => node.write(record, deletion({ origin: { digest: '?', mode: 0.5 } }))],
+    ['made a terabyte of', () => node.change(record, { size: 2 ** 40 })],
+    ['made a directory of', () => node.remove(record).then(() => node.mkdir(record))],
+    ['made a symlink of', () => node.remove(record).then(() => node.symlink(record, '/etc/passwd'))],
+  ])('does nothing if the node has %s its record', async (_how, damage) => {
     const before = await wait();
-    await node.write('/.farm-discarded-at-boot', '{"undo":[{"path":"/../x","was":"deletion"}]}');
+    await damage((await node.text(record)) ?? '');
     await node.boot();
-    expect([await visible(), outlook()?.left]).toEqual([before, ['/.farm-discarded-at-boot']]);
+    await node.open();
+    expect(outlook()?.left).toEqual([record]);
+    await node.undo();
+    expect([await visible(), outlook()]).toEqual([before, undefined]);
   });
 });
 
@@ -276,6 +290,17 @@ describe('an undo', () => {
     await node.undo();
     await node.boot();
     expect([(await node.item('/etc/db.key')).uid, node.conflicts()]).toEqual([105, []]);
+  });
+
+  it.each(['', '-1', '99999999999999999999'])('gives the old id if the account now has the id "%s"', async (id) => {
+    node = await TestNode.booted(image('1', { '/srv': {} }));
+    await put({ '/etc/passwd': 'db:x:105:1::/:\n' });
+    await node.change('/srv', { uid: 105 });
+    await node.revert('/srv');
+    await put({ '/etc/passwd': `db:x:${id}:1::/:\n` });
+    await node.undo();
+    await node.open();
+    expect((await node.item('/srv')).uid).toBe(105);
   });
 
   it('leaves what the node has written since, and happens once', async () => {
