@@ -2,6 +2,7 @@
 import { systemCode } from '../../base/errors.ts';
 import { forEach, type Steps } from '../../base/steps.ts';
 import { type Base, firstPrivateId } from '../base.ts';
+import { unknown } from '../digest.ts';
 import type { Change } from './changes.ts';
 import { journalFormat } from './changes.ts';
 import { findEdits, isInPlace } from './edits.ts';
@@ -67,7 +68,8 @@ export function* adaptStored(
   const before = { ...overBooted, state: yield* rebase(overBooted) };
   const isCompleted = isOldFormat && (yield* inferOrigins(before, { versions, booted, journalMadeMs }));
   const after = isOtherVersion ? yield* onOtherVersion(before, root.base, copy) : before;
-  if (start !== undefined) after.state.start = { ...start, version: root.base.version, format: journalFormat };
+  if (start !== undefined)
+    after.state.start = { ...(after.state.start ?? start), version: root.base.version, format: journalFormat };
   const merges = (yield* mergeable(after)).length > 0;
   if (merges) yield* mergeDirectories(after);
   return yield* reconciled(after, after.state !== root.state || isOtherVersion || isCompleted || merges);
@@ -78,6 +80,7 @@ function* onOtherVersion(before: Root, next: Base, copy: Copier): Steps<Root> {
   if (before.base === next) {
     yield* doubtOwners(before);
     yield* doubtMoved(before);
+    yield* doubtLinked(before);
     return before;
   }
   yield* dropRebuiltCaches(before);
@@ -95,6 +98,15 @@ function* doubtMoved(root: Root): Steps {
     const [object, names] = [id === undefined ? undefined : state.objects.get(id), state.names.get(directory)];
     if (object !== undefined && typeof object.content !== 'number' && !isSillyName(name))
       names?.setOrigin(name, lostOrigin(object, names.origins?.get(name)));
+  });
+}
+
+/** Makes conflicts of the written files that have several names in the base, since some of those may be new. */
+function doubtLinked({ state, base }: Root): Steps {
+  return forEach(state.paths.keys(), (id) => {
+    const object = state.objects.get(id);
+    if (typeof object?.content === 'number' && (base.object(id)?.links ?? 1) > 1)
+      state.set({ ...object, origin: unknown });
   });
 }
 

@@ -15,7 +15,11 @@ export interface Start {
   readonly format?: number | undefined;
   /** Present if the node's last boot forgot its changes: the paths that it kept. */
   readonly keeps?: readonly string[] | undefined;
+  /** The system accounts that an update or a revert has removed, while no other account has their ids. */
+  readonly former?: readonly FormerAccount[] | undefined;
 }
+
+export type FormerAccount = readonly [key: 'uid' | 'gid', name: string, id: number];
 
 /** A journal entry is a list of changes, applied atomically. */
 export type Change =
@@ -109,8 +113,13 @@ function isStart(value: unknown): boolean {
     isUnsignedInteger(value.next) &&
     (!('series' in value) || isSeries(value.series)) &&
     (!('format' in value) || isUnsignedInteger(value.format)) &&
+    (!('former' in value) || (Array.isArray(value.former) && value.former.every(isFormerAccount))) &&
     (!('keeps' in value) || (Array.isArray(value.keeps) && value.keeps.every((path) => typeof path === 'string')))
   );
+}
+
+function isFormerAccount(value: unknown): boolean {
+  return Array.isArray(value) && typeof value[1] === 'string' && isUnsignedInteger(value[2]);
 }
 
 function isOverrides(value: unknown): value is object {

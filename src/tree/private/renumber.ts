@@ -8,6 +8,7 @@ import { NumberMap } from '../large-maps.ts';
 import { readingText } from '../text-content.ts';
 import { nextTime } from '../timestamp.ts';
 import type { ObjectId } from '../tree.ts';
+import type { FormerAccount } from './changes.ts';
 import { type Edit, isInPlace, walkEdits } from './edits.ts';
 import { originOf } from './origins.ts';
 import { contentOf, entryOf, idAt, objectOf, type Root, realPath } from './root.ts';
@@ -19,6 +20,8 @@ type IdKey = (typeof idKeys)[number];
 const accountFiles = { uid: '/etc/passwd', gid: '/etc/group' } as const;
 /** Higher ids may belong to the users of farm.yaml or LDAP, which are in neither file. */
 const lastSystemId = 999;
+/** LOGIN_NAME_MAX. A node can write longer names, which must not swell the journal. */
+const maxNameLength = 256;
 /** Their volumes and layers have no /etc/passwd to know them by. */
 const containerStores = ['/var/lib/containerd', '/var/lib/containers', '/var/lib/docker'];
 
@@ -29,11 +32,30 @@ export type Accounts = ReadonlyMap<string, number>;
 export function* renumber(before: Root, after: Root): Steps<boolean> {
   if (after.state.objects.size === 0) return false;
   let hasChanged = false;
+  const former: FormerAccount[] = [];
   for (const key of idKeys) {
-    const ids = changedIds(yield* accountsOf(before, key), yield* accountsOf(after, key));
+    const [old, now] = [yield* accountsOf(before, key), yield* accountsOf(after, key)];
+    const ids = changedIds(old, now);
+    const used = new Set(now.values());
+    for (const [id, name] of lastNames(before, key, old)) {
+      if (!now.has(name) && !used.has(id)) former.push([key, name.slice(0, maxNameLength), id]);
+      // The node may have used the id otherwise while it had no account, so its files do not follow the account.
+      else if (!old.has(name) && now.get(name) !== id) ids.set(id, unknownValue);
+    }
     if (ids.size > 0 && (yield* changeOwners(after, key, (object) => ids.get(object[key])))) hasChanged = true;
   }
+  const { start } = after.state;
+  if (start !== undefined) after.state.start = { ...start, former: former.length > 0 ? former : undefined };
   return hasChanged;
+}
+
+/** Returns the name of each id's account, or else that of the last account that had it. */
+function lastNames({ state }: Root, key: IdKey, accounts: Accounts): ReadonlyMap<number, string> {
+  const former = (state.start?.former ?? []).filter(([each, name]) => each === key && !accounts.has(name));
+  const names = new Map(former.map(([, name, id]) => [id, name]));
+  // Of several names for one id, the first counts.
+  for (const [name, id] of [...accounts].reverse()) names.set(id, name);
+  return names;
 }
 
 /** With its own copy of a list of accounts, the node sees the same ids over every base. */
