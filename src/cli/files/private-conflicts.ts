@@ -226,6 +226,7 @@ async function changeTrees(
         paths: outcome.paths.map(decodedPath),
         files: outcome.files?.map(decodedPath),
         left: outcome.left?.map(decodedPath),
+        doubted: outcome.doubted?.map(decodedPath),
       });
   }
   report(options, results, () => outcomesText(action, results));

@@ -21,10 +21,11 @@ export function outcomesText(action: Action, results: readonly NodeOutcome[]): s
 }
 
 function outcomeTexts(action: Action, outcome: NodeOutcome): readonly string[] {
-  const { paths, files = paths, left = [], keptIn, waiting = false, cancelled } = outcome;
+  const { paths, files = paths, left = [], doubted = [], keptIn, waiting = false, cancelled } = outcome;
   if (cancelled !== undefined) return [`cancelled the ${cancelled} that was to happen at a boot`];
   if (action === 'keep') return paths.length === 0 ? ['no such conflict'] : pathsText('kept', paths, '', maxKeptPaths);
-  if (paths.length + left.length === 0) return [action === 'undo' ? 'nothing to undo' : 'nothing to revert'];
+  if (paths.length + left.length + doubted.length === 0)
+    return [action === 'undo' ? 'nothing to undo' : 'nothing to revert'];
   const atBoot = waiting ? ' at the next boot' : '';
   if (action === 'undo')
     return [
@@ -36,6 +37,7 @@ function outcomeTexts(action: Action, outcome: NodeOutcome): readonly string[] {
   return [
     ...pathsText(verb, files, `${atBoot}${where}`),
     ...pathsText('keeps', left, " that may be the node's own or its packages'; revert any of them by name"),
+    ...pathsText('keeps', doubted, ' whose owner is in doubt; check that on the node, and then use farm private keep'),
   ];
 }
 

@@ -45,6 +45,7 @@ export const readTreeOutcome = objectSchema({
   // `Reverted` explains these.
   files: optional(listOf(all, text)),
   left: optional(listOf(all, text)),
+  doubted: optional(listOf(all, text)),
   waiting: optional(flag),
   cancelled: optional(enumOf(['revert', 'undo'])),
   /** Why nothing was done. */

@@ -39,6 +39,8 @@ export interface Reverted {
   readonly files?: readonly string[];
   /** The paths that stay as they are, although the command may concern them. */
   readonly left?: readonly string[];
+  /** The conflicts that stay, because only their owner is in doubt and the image has no version to return to. */
+  readonly doubted?: readonly string[];
   /** True if nothing changes before the node's next boot. */
   readonly waiting?: boolean;
   /** What an undo has taken off the node's next boot. */
@@ -104,10 +106,21 @@ function refuseHidden(root: Root, edits: readonly Edit[], top: string): void {
 }
 
 /** Reverts only what is in conflict. Of a directory whose owner is, the contents stay. */
-export function revertConflicts(store: PrivateStore, choice: ConflictChoice, nowMs: number): Promise<Reverted> {
-  return revert(store, nowMs, choice, function* (_root, atBoot) {
-    return selectConflicts(atBoot, yield* chosenConflicts(atBoot, choice));
+export async function revertConflicts(store: PrivateStore, choice: ConflictChoice, nowMs: number): Promise<Reverted> {
+  let doubted: readonly string[] = [];
+  const reverted = await revert(store, nowMs, choice, function* (_root, atBoot) {
+    const conflicts = yield* chosenConflicts(atBoot, choice);
+    doubted = conflicts.filter(isOnlyDoubt).map(({ path }) => path);
+    return selectConflicts(
+      atBoot,
+      conflicts.filter((conflict) => !isOnlyDoubt(conflict)),
+    );
   });
+  return { ...reverted, ...(doubted.length > 0 && { doubted }) };
+}
+
+function isOnlyDoubt({ node, parts }: TreeConflict): boolean {
+  return node === 'owner' && parts.every(({ edit }) => edit.below === undefined);
 }
 
 /** Throws `private.lockout` and `private.waiting`. */
@@ -128,6 +141,7 @@ async function revert(
       later.needsBoot || takesOwners
         ? yield* waitingRevert(atBoot, selection)
         : yield* immediateRevert(root, { ...selection, paths: [...selection.paths, ...later.forLogins] });
+    if (outcome.waiting !== true) refuseLockout(later);
     shown = outcome;
     return options.isDryRun === true || outcome.paths.length === 0 ? undefined : change;
   });

@@ -142,6 +142,14 @@ describe('a file whose mode the node has set', () => {
   });
 });
 
+it('a written file is a conflict under a new hard link, if the booted version is gone', async () => {
+  node = await TestNode.booted({ '/x': 'image' });
+  await node.write('/x', 'mine');
+  node.stored = [];
+  await node.boot(imageOf({ '/x': 'image', '/y': '= /x' }));
+  expect([await node.text('/x'), node.conflicts()]).toEqual(['mine', ['/x changed changed', '/y changed changed']]);
+});
+
 it('a written file takes a stricter mode from the image, but no other', async () => {
   const withMode = (mode: number) => imageOf({ '/app.conf': { text: 'image', mode } });
   node = await TestNode.booted({ '/app.conf': 'image' });
@@ -187,6 +195,28 @@ describe('the files of a system account', () => {
     node.stored = [];
     await node.boot(imageOf(accounts('web', 'db')));
     expect(node.conflicts()).toEqual(['/db owner changed', '/db/cache owner changed']);
+  });
+
+  it('stay in place at a revert of all conflicts, which names them', async () => {
+    await store();
+    await node.boot(imageOf(accounts('web')));
+    expect(await node.revertConflicts()).toMatchObject({ paths: [], doubted: ['/db'] });
+    expect([await node.text('/db/table'), node.conflicts()]).toEqual(['rows', ['/db owner changed']]);
+  });
+
+  it.each([
+    ['another account gets its id', 'mail:x:101', ['/db owner changed']],
+    ['it returns with another id', 'db:x:103', ['/db owner changed']],
+    ['it returns with its id', 'db:x:101', []],
+  ])('keep their number if a version lacks it, and in a later one %s', async (_what, line, conflicts) => {
+    const withLines = (...lines: string[]) =>
+      imageOf({ '/etc/passwd': lines.map((each) => `${each}:0::/:\n`).join('') });
+    await store();
+    await node.boot(withLines('web:x:102'));
+    await node.boot(withLines('web:x:102', 'other:x:110'));
+    expect(node.conflicts()).toEqual([]);
+    await node.boot(withLines('web:x:102', line));
+    expect([owners('/db'), node.conflicts()]).toEqual([[101], conflicts]);
   });
 
   it("follow it if they are the image's, and the node has written them", async () => {

@@ -172,6 +172,15 @@ describe('a revert of single files', () => {
     expect(await codeOf(node.revert(account))).toBe('private.lockout');
     expect((await node.revert(account, '/usr/lib/security/pam_unix.so')).paths).toHaveLength(2);
   });
+
+  it('is refused if only the settings of the next image need it', async () => {
+    node = await TestNode.booted(image('1', { [module]: 'code' }));
+    await put({ [account]: 'account required pam_permit.so\n' });
+    await node.remove(module);
+    const next = (setting: string) => imageOf(image('1', { [module]: 'code', [account]: setting }));
+    expect(await codeOf(node.revertConflicts('', next('account required pam_krb5.so\n')))).toBe('private.lockout');
+    expect((await node.revertConflicts('', next('account requisite pam_unix.so\n'))).paths).toEqual([account]);
+  });
 });
 
 describe('a waiting revert', () => {
