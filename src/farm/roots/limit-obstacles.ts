@@ -44,6 +44,15 @@ export function reserveObstacle(directory: string, reserve: number): Obstacle {
   };
 }
 
+export function uncopiedObstacle(node: string): Obstacle {
+  return {
+    check: 'disks',
+    node,
+    message: 'it cannot boot the update, because the files that it has moved or changed could not be copied',
+    hint: 'make room on the disk of state/private, or repair it, and restart the node',
+  };
+}
+
 /** Without a `uid`, all users of the node are fenced. */
 export function fenceObstacle(farm: Users, node: string, uid: number | undefined): Obstacle {
   const text = (who: string): ObstacleText => ({

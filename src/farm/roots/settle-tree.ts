@@ -28,16 +28,26 @@ function exceptions({ profile: { forget } }: Node): readonly string[] | undefine
 
 /** Never rejects: the node must boot even if the server's disk is full or failing. */
 export async function settleAtBoot({ node, store, tree }: OpenTree, clock: Clock, log: Log): Promise<void> {
-  try {
+  const steps = [
     // The node is booting, so its unlinked files are no longer open.
-    await store.leftOpen.removeFrom(tree);
-    await revertAtBoot(node.name, store, clock, log);
-    const keptIn = await forgetChanges(store, exceptions(node), clock.now());
-    if (keptIn !== undefined) log('info', 'private.set-aside', { node: node.name, directory: keptIn });
-  } catch (error) {
-    const hint = `check the disk of state/private, and restart ${node.name}`;
-    log('error', 'private.unsettled', { node: node.name, error: errorMessage(error), hint });
+    () => store.leftOpen.removeFrom(tree),
+    () => revertAtBoot(node.name, store, clock, log),
+    // A revert can fail on a full disk, on which this makes room.
+    () => forgetAtBoot(node, store, clock, log),
+  ];
+  for (const step of steps) {
+    try {
+      await step();
+    } catch (error) {
+      const hint = `check the disk of state/private, and restart ${node.name}`;
+      log('error', 'private.unsettled', { node: node.name, error: errorMessage(error), hint });
+    }
   }
+}
+
+export async function forgetAtBoot(node: Node, store: PrivateStore, clock: Clock, log: Log): Promise<void> {
+  const keptIn = await forgetChanges(store, exceptions(node), clock.now());
+  if (keptIn !== undefined) log('info', 'private.set-aside', { node: node.name, directory: keptIn });
 }
 
 async function revertAtBoot(node: string, store: PrivateStore, clock: Clock, log: Log): Promise<void> {

@@ -7,7 +7,7 @@ import type { Ipv4 } from '../../base/addresses.ts';
 import type { Clock } from '../../base/clock.ts';
 import { diskOf } from '../../base/disk/disk-queue.ts';
 import { Loads, NotReady } from '../../base/disk/waiting-call.ts';
-import { errorMessage } from '../../base/errors.ts';
+import { errorMessage, FarmError } from '../../base/errors.ts';
 import { makeOwnedDirectory } from '../../base/files/owner.ts';
 import type { Log } from '../../base/log.ts';
 import { type DiskWait, runCooperatively } from '../../base/steps.ts';
@@ -40,11 +40,11 @@ import {
   versionOfTree,
   withRefusal,
 } from './end-conflicts.ts';
-import { nodeQuotaObstacle, reserveObstacle } from './limit-obstacles.ts';
+import { nodeQuotaObstacle, reserveObstacle, uncopiedObstacle } from './limit-obstacles.ts';
 import { Preloads } from './preloads.ts';
 import { removingPrivate } from './private-directories.ts';
 import { ReplayQueue } from './replay-queue.ts';
-import { followForget, settleAtBoot } from './settle-tree.ts';
+import { followForget, forgetAtBoot, settleAtBoot } from './settle-tree.ts';
 import { SharedTrees } from './shared-trees.ts';
 import { TreeTaskQueue } from './tree-work.ts';
 
@@ -86,6 +86,8 @@ export class NodeViews implements NfsExports {
 
   /** Missing image versions that were logged already, by node. */
   private readonly gone = new Map<string, ImageVersion>();
+  /** The nodes whose last boot has failed with `private.uncopied`. */
+  private readonly uncopied = new Set<string>();
   private readonly watcher: FSWatcher;
   private logins: Logins = new Map();
   /** Undefined if nodes may act as any user. */
@@ -156,6 +158,7 @@ export class NodeViews implements NfsExports {
   private async settleAtBoot(node: Node): Promise<void> {
     const view = this.open.get(node.name);
     if (view === undefined) return;
+    this.uncopied.delete(node.name);
     await settleAtBoot({ ...view, node }, this.clock, this.log);
     await this.enforce(node.name, view.store, true);
   }
@@ -226,6 +229,7 @@ export class NodeViews implements NfsExports {
   obstacles(): readonly Obstacle[] {
     const obstacles = [...this.shared.obstacles()];
     if (this.disk.isFull) obstacles.push(reserveObstacle('state', this.live.published.farm.reserve));
+    for (const name of this.uncopied) if (this.live.published.byName.has(name)) obstacles.push(uncopiedObstacle(name));
     for (const [name, { tree }] of this.open) {
       const full = tree.fullQuota;
       if (full !== undefined) obstacles.push(nodeQuotaObstacle(name, full.part, full.limit));
@@ -281,10 +285,27 @@ export class NodeViews implements NfsExports {
     const client = tagClient(this.live.published.farm, node);
     return this.work.open(node.name, async () => {
       if (known !== undefined) await this.release(known);
-      const store = await this.openView(node, version, base, client, true);
+      const open = () => this.openView(node, version, base, client, true);
       // A boot corrects the files once the tree has been settled.
-      if (!isBoot) await this.enforce(node.name, store);
+      await (isBoot ? this.openForBoot(node, client, open) : this.enforce(node.name, await open()));
     });
+  }
+
+  /** If the disk does not take the copies for an update, a node that forgets does that first, and so needs fewer. */
+  private async openForBoot(node: Node, client: TagClient, open: () => Promise<PrivateStore>): Promise<void> {
+    try {
+      await open();
+    } catch (error) {
+      if (!(error instanceof FarmError && error.code === 'private.uncopied')) throw error;
+      this.uncopied.add(node.name);
+      const booted = versionOfTree({ farm: this.live.published.farm, images: this.images, clock: this.clock }, node);
+      const base = booted === undefined ? undefined : this.images.base(booted);
+      if (node.profile.forget === undefined || base === undefined) throw error;
+      await forgetAtBoot(node, await this.openView(node, base.version, base, client, true), this.clock, this.log);
+      const view = this.open.get(node.name);
+      if (view !== undefined) await view.store.save().finally(() => this.release(view));
+      await open();
+    }
   }
 
   /** A call that was waiting at shutdown must not open its tree again. Its client repeats it to the next server. */
@@ -409,6 +430,7 @@ export class NodeViews implements NfsExports {
       await runCooperatively(removingPrivate(this.live.directory, name), (wait) =>
         this.privateFiles.disk.run('change', wait),
       );
+      this.uncopied.delete(name);
       this.log('warn', 'private.wiped', { node: name, mounted: view !== undefined });
     });
   }

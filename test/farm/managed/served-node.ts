@@ -120,6 +120,10 @@ ${more}\n`,
     return farm.nodes.flatMap((node) => treeConflicts(farm, node, images).map(({ path }) => path));
   }
 
+  obstacles(): readonly string[] {
+    return this.running?.views.obstacles().map(({ node, message }) => `${node}: ${message}`) ?? [];
+  }
+
   async boot(): Promise<void> {
     await this.tree(`/test/${this.version}`);
   }
