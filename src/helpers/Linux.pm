@@ -60,6 +60,7 @@ sub PTRACE_SETREGS() { 13 }
 sub PTRACE_DETACH() { 17 }
 sub PTRACE_SEIZE() { 0x4206 }
 sub PTRACE_INTERRUPT() { 0x4207 }
+sub WNOHANG() { 1 }
 sub __WALL() { 0x40000000 }
 
 # Checkpoints of ordinary jobs, which exist only on amd64: ptrace(2), splice(2), fcntl(2), poll(2), signal(7)

@@ -12,7 +12,7 @@ import { makeBootableRoot } from '../support/bootable-root.ts';
 import { type ImportedRoot, importRoot, pamForDirectories, writeFiles } from '../support/table-of-import.ts';
 
 const libraries = '/usr/lib/x86_64-linux-gnu';
-const tools = 'cat chmod cmp id ip mkdir mknod mount rm sh sleep ssh su systemd-analyze true yes'.split(' ');
+const tools = 'cat chmod cmp dd id ip mkdir mknod mount rm seq sh sleep ssh su systemd-analyze true yes'.split(' ');
 const pamModules = 'deny env exec listfile localuser permit unix usertype'.split(' ');
 
 /** Copies programs with their libraries, and keeps their set-id bits. */
@@ -137,6 +137,13 @@ describe('a trial', () => {
   it.each([
     ['yes', {}, "the root's programs printed too much"],
     ['sleep 1000', { timeoutMs: 500 }, "the root's programs gave no answer in 0.5 s"],
+    // Both end by themselves. Each dd stays below the limit.
+    ['for n in $(seq 300); do sleep 20 & done; wait; works', {}, "the root's programs started over 256 processes"],
+    [
+      'for n in $(seq 7); do dd if=/dev/zero bs=80M count=1 | sleep 20 & done; wait; works',
+      {},
+      "the root's programs took over 512 MiB of memory",
+    ],
     ['works', { signal: AbortSignal.abort() }, 'interrupted'],
     ['exit 0', {}, "the root's shell does not run here: status 0"],
     ['untested "$(printf \'\\033[2J\')"', {}, '?[2J'],

@@ -4,10 +4,14 @@
 # The command is root in a user namespace that maps each id to itself (user_namespaces(7)). It can change owners and
 # users, as su and sshd do. It cannot mount, make devices, load modules or set the clock, since the other namespaces
 # belong to the server's root. Its uid would let it write to /proc/sys, so /proc is read-only.
+#
+# PID 1 also ends a command that has too many processes or too much memory, and says so on standard error. The kernel's
+# own limits do not serve: RLIMIT_NPROC does not bind root, RLIMIT_AS is per process, and cgroups may not be writable.
 use strict;
 use warnings;
 use Linux;
 
+my ($max_tasks, $max_mib, $check_interval_s) = (256, 512, 0.02);
 my ($mark, @command) = @ARGV;
 my ($here, $proc) = ('.', '/proc');
 syscall(SYS_pivot_root, $here, $here) == 0 or die "pivot_root: $!\n";
@@ -28,13 +32,39 @@ for my $name (qw(uid_map gid_map)) {
 }
 my $read_only = MS_REMOUNT | MS_BIND | MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC;
 syscall(SYS_mount, 0, $proc, 0, $read_only, 0) == 0 or die "mount /proc: $!\n";
+# The checks must get their turn among many busy processes. Without CAP_SYS_NICE, they only come later.
+setpriority 0, 0, -20;
 syswrite $mapped_out, 'x' or die "write: $!\n";
 
-# Daemons become children of PID 1, which must collect them.
-while ((my $ended = wait) > 0) {
-    exit($? & 127 ? 128 + ($? & 127) : $? >> 8) if $ended == $child;
+while (1) {
+    # Daemons become children of PID 1, which must collect them.
+    while ((my $ended = waitpid -1, WNOHANG) > 0) {
+        exit($? & 127 ? 128 + ($? & 127) : $? >> 8) if $ended == $child;
+    }
+    check_limits();
+    select undef, undef, undef, $check_interval_s;
 }
-exit 1;
+
+sub check_limits {
+    my ($tasks, $kib) = (0, 0);
+    opendir my $processes, $proc or die "$proc: $!\n";
+    while (defined(my $pid = readdir $processes)) {
+        next if $pid !~ /^\d+$/;
+        open my $file, '<', "$proc/$pid/status" or next;
+        sysread $file, my $status, 65_536 or next;
+        $tasks += $_ for $status =~ /^Threads:\s*(\d+)/mg;
+        $kib += $_ for $status =~ /^(?:RssAnon|RssShmem|VmSwap):\s*(\d+)/mg;
+        stop("started over $max_tasks processes") if $tasks > $max_tasks;
+        stop("took over $max_mib MiB of memory") if $kib > $max_mib * 1024;
+    }
+}
+
+# The status is `overLimitStatus` of sandbox.ts.
+sub stop {
+    my ($excess) = @_;
+    print STDERR "the root's programs $excess\n";
+    exit 78;
+}
 
 sub run_command {
     close $mapped_out or die "close: $!\n";

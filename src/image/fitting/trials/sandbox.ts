@@ -46,6 +46,9 @@ const environment = { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', HOME: '/root', LC_A
 /** The line that confine.pl prints before the first program of the image runs. */
 const confinedMark = 'farm-trial-confined';
 
+/** The exit status with which confine.pl ends programs that have too many processes or too much memory. */
+const overLimitStatus = 78;
+
 /** The exit statuses of library.sh. */
 const worksByStatus: ReadonlyMap<unknown, Answer['works']> = new Map([
   [0, 'yes'],
@@ -115,6 +118,7 @@ function collect(stream: Readable, onTooMuch: () => void): () => string {
 function answerOf(status: unknown, stdout: string, stderr: string): Answer {
   const [firstError = ''] = stderr.trim().split('\n');
   if (!stdout.startsWith(`${confinedMark}\n`)) return untested(`the root cannot be entered: ${firstError}`);
+  if (status === overLimitStatus && firstError !== '') return untested(firstError);
   const lastLine = stdout.slice(confinedMark.length).trim().split('\n').at(-1) ?? '';
   const works = worksByStatus.get(status);
   // An empty file in the place of the shell would end with 0 too, but without the line of `works`.
