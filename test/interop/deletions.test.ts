@@ -138,6 +138,36 @@ it('render replaces the entries of a mount point, and leaves the disk its lost+f
   });
 });
 
+it('render onto a mount point can be repeated, at whichever step it was killed', async () => {
+  const [out, disk] = [farm.path('out'), farm.path('disk')];
+  const render = (text: string) => {
+    const file = { mode: 0o644, uid: 0, gid: 0, size: 1, body: { kind: 'bytes', bytes: Buffer.from(text) } } as const;
+    writeRendered(out, [
+      { ...file, path: 'etc/a' },
+      { ...file, path: `usr/${text}` },
+    ]);
+  };
+  mkdirSync(disk);
+  // A copy before each rename is what a kill at that moment would leave.
+  const states: string[] = [];
+  const { renameSync } = fs;
+  vi.spyOn(fs, 'renameSync').mockImplementation((from, to) => {
+    const state = farm.path(`state-${states.length}`);
+    execFileSync('cp', ['-a', disk, state]);
+    states.push(state);
+    renameSync(from, to);
+  });
+  syncBuiltinESMExports();
+  await withBindMount(disk, out, () => ['a', 'b'].forEach(render));
+  vi.restoreAllMocks();
+  syncBuiltinESMExports();
+  expect(states.length).toBeGreaterThan(6);
+  for (const state of states) {
+    await withBindMount(state, out, () => render('b'));
+    expect(readdirSync(state, { recursive: true }).sort()).toEqual(['.farm-rendered', 'etc', 'etc/a', 'usr', 'usr/b']);
+  }
+});
+
 it('a restore leaves the stage of a running one alone', async () => {
   const file = write('stage/a');
   symlinkSync('other-host 1', lockOf(farm.path('stage')));

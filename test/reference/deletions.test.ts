@@ -37,7 +37,7 @@ const reviewed: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   },
   'a manifest, a history or the settings of the farm identify it': {
     'src/cli/lab/demo-farm.ts': 1,
-    'src/farm/published/replace-directory.ts': 2,
+    'src/farm/published/replace-directory.ts': 3,
     'src/features/school/erase/leaver-files.ts': 1,
     'src/features/school/handouts/receipts.ts': 1,
   },

@@ -25,7 +25,7 @@ import { FarmError, systemCode } from '../../base/errors.ts';
 import { truePath } from '../../base/files/mounts.ts';
 import { mountsWithin } from '../../base/files/remove-tree.ts';
 import type { OverlayFile } from '../../tree/graft.ts';
-import { lostAndFound, replaceDirectory } from './replace-directory.ts';
+import { isStagingName, lostAndFound, replaceDirectory } from './replace-directory.ts';
 
 /** Name of the manifest, which has a line for each written file: mode, SHA-256 of the content or link, and path. */
 const manifestName = '.farm-rendered';
@@ -202,7 +202,7 @@ function ownFiles(target: string): Written | undefined {
     if (systemCode(error) === 'ENOTDIR') throw foreign(target, 'it is a file');
     throw error;
   }
-  if (names.every((name) => isOfDisk(target, name))) return { files: new Map(), isWhole: false };
+  if (names.every((name) => isBesideOutput(target, name))) return { files: new Map(), isWhole: false };
   if (!names.includes(manifestName)) throw foreign(target, 'farm render did not write it');
   const text = readFileSync(`${target}/${manifestName}`, 'utf8');
   const listed = new Map(
@@ -223,9 +223,9 @@ function ownFiles(target: string): Written | undefined {
   return { files: listed, isWhole: found.asFinished && found.files === listed.size };
 }
 
-/** Returns true for the `lost+found` at the top of a mounted disk, which stays where it is. */
-function isOfDisk(target: string, path: string): boolean {
-  return path === lostAndFound && mountsWithin(target).includes(target);
+/** Returns true for `lost+found` and staging directories at the top of a mounted disk. No manifest lists them. */
+function isBesideOutput(target: string, path: string): boolean {
+  return (path === lostAndFound || isStagingName(path)) && mountsWithin(target).includes(target);
 }
 
 interface Found {
@@ -244,7 +244,7 @@ function scanDirectory(directory: Buffer, above: string, listed: Manifest, found
   for (const entry of entries) {
     const path = `${above}${entry.name.toString()}`;
     const at = child(directory, entry.name);
-    if (isOfDisk(directory.toString(), path)) continue;
+    if (isBesideOutput(directory.toString(), path)) continue;
     if (entry.isDirectory()) scanDirectory(at, `${path}/`, listed, found);
     else if (path === manifestName) continue;
     else if (isListed(at, path, listed)) found.files++;

@@ -7,6 +7,14 @@ import { mountedError, mountsWithin, removeTree } from '../../base/files/remove-
 /** The directory that mke2fs makes at the top of a disk. */
 export const lostAndFound = 'lost+found';
 
+/** Starts the name of the staging directory inside a mount point. */
+const stagingPrefix = '.farm-staging-';
+
+/** Returns true for the name of a staging directory, which a killed command leaves at the top of a mount point. */
+export function isStagingName(name: string): boolean {
+  return name.startsWith(stagingPrefix) && /^[A-Za-z0-9]{6}$/.test(name.slice(stagingPrefix.length));
+}
+
 export interface Replacement {
   /** A real path. The caller has checked that everything in it is farm's. */
   readonly target: string;
@@ -27,7 +35,9 @@ export function replaceDirectory({ target, exists, manifestName, write }: Replac
   if (below !== undefined) throw mountedError(below);
   const isMountPoint = points.length > 0;
   makeDirectory(dirname(target));
-  const staging = mkdtempSync(`${isMountPoint ? `${target}/` : target}.new-`);
+  // Leftovers go first, since they may be what has filled the disk.
+  if (isMountPoint) for (const name of readdirSync(target).filter(isStagingName)) removeTree(`${target}/${name}`);
+  const staging = mkdtempSync(isMountPoint ? `${target}/${stagingPrefix}` : `${target}.new-`);
   try {
     write(staging);
     if (isMountPoint) swapEntries(staging, target, manifestName);
@@ -53,14 +63,18 @@ function swap(staging: string, target: string): void {
   }
 }
 
-/** The old entries end up in `staging`. The manifest comes last, so that half a directory never passes for a whole. */
+/**
+ * The old entries end up in `staging`. The manifest changes when they are gone and before the new ones come, so that it
+ * lists whatever an interruption leaves.
+ */
 function swapEntries(staging: string, target: string, manifestName: string): void {
   const namesIn = (directory: string): readonly string[] => readdirSync(directory, 'latin1');
   const move = (name: string, from: string, to: string): void => renameSync(child(from, name), child(to, name));
   const fresh = namesIn(staging).filter((name) => name !== manifestName);
   const old = mkdtempSync(`${staging}/.old-`);
-  for (const name of namesIn(target)) if (name !== lostAndFound && name !== basename(staging)) move(name, target, old);
-  for (const name of [...fresh, manifestName]) move(name, staging, target);
+  const staying = [lostAndFound, manifestName, basename(staging)];
+  for (const name of namesIn(target)) if (!staying.includes(name)) move(name, target, old);
+  for (const name of [manifestName, ...fresh]) move(name, staging, target);
 }
 
 /** `name` has one character for each byte. */
