@@ -47,9 +47,14 @@ export function nodeExport(): Command {
       else {
         const written = nodesAsWritten(editableText(readInput(join(directory, configFile)), directory));
         const data = { nodes: Object.fromEntries(nodes.map(({ name }) => [name, written[name]])) };
-        report({ json: format === 'json' }, data, () => stringify(data));
+        report({ json: format === 'json' }, data, () => yamlText(data));
       }
     });
+}
+
+/** The library puts these control characters in double quotes, but does not escape them. `report` would replace them. */
+function yamlText(data: object): string {
+  return stringify(data).replace(/[\x7f-\x9f]/g, (character) => `\\x${character.charCodeAt(0).toString(16)}`);
 }
 
 function onlyOfNetwork(nodes: readonly Node[], farm: Farm, name: string | undefined): readonly Node[] {

@@ -63,6 +63,13 @@ it('template values are preserved verbatim by set, export and import', async () 
   ]);
 });
 
+it('an export keeps the control characters of a value, as escapes', async () => {
+  writeFileSync(config, start.replace('ip: 10.11.0.10 }', 'ip: 10.11.0.10, vars: { a: "\\x7f\\x85\\x9b\\e" } }'));
+  const list = await farm('node', 'export', 'n1');
+  expect(parse(list).nodes.n1.vars).toEqual({ a: '\x7f\x85\x9b\x1b' });
+  expect(list).toMatch(/^[ -~\n]*$/);
+});
+
 describe('farm node show', () => {
   it('shows template values, one per line, with their origin', async () => {
     writeFileSync(
