@@ -11,6 +11,7 @@ export function treatFarmUsersAsLocal(text: string): string {
   for (let index = lines.length - 1; index >= 0; index--) {
     const { control = '', module = '' } = authLine.exec(lines[index] ?? '')?.groups ?? {};
     if (!/(^|\/)pam_localuser\.so$/.test(module) || !skipsOnlyOthers(control)) continue;
+    if (hasJumpBeforeInclude(lines.slice(0, index))) continue;
     lengthenJumps(lines, index);
     lines.splice(index, 0, `auth [success=1 default=ignore] ${farmUsers}`);
   }
@@ -19,6 +20,13 @@ export function treatFarmUsersAsLocal(text: string): string {
 
 function skipsOnlyOthers(control: string): boolean {
   return /\bsuccess=(ok|ignore)\b/.test(control) && /\b(default|perm_denied)=[1-9]/.test(control);
+}
+
+/** A jump counts each module of an included file, so this file alone does not show where it ends. */
+function hasJumpBeforeInclude(lines: readonly string[]): boolean {
+  const controls = lines.map((line) => authLine.exec(line)?.groups?.['control'] ?? /^\s*@(\w+)/.exec(line)?.[1] ?? '');
+  const firstJump = controls.findIndex((control) => /=\d/.test(control));
+  return firstJump >= 0 && controls.slice(firstJump).some((control) => control.toLowerCase() === 'include');
 }
 
 /** A number in a control counts the modules to skip. Jumps over the line at `index` must also skip the new one. */

@@ -78,6 +78,11 @@ it.each(['system-auth', 'common-auth'])(
   },
 );
 
+it.each(['auth include site', '@include site'])('a jump into `%s` cannot be recounted, so it stays', async (line) => {
+  const lines = ['auth [success=2 default=ignore] pam_site.so', line, 'auth [default=1 success=ok] pam_localuser.so'];
+  expect(await changes({ ...debian, 'etc/pam.d/common-auth': lines.join('\n') })).toEqual({});
+});
+
 it('a site that requires local users keeps that rule', async () => {
   expect(await changes({ ...debian, 'etc/pam.d/common-auth': 'auth required pam_localuser.so\n' })).toEqual({});
 });
