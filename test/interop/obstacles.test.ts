@@ -67,10 +67,13 @@ it('a read-only disk shows until it can be written again', async () => {
   await farm.expectNoProblems();
 });
 
-it("a node's notices show as text, and once in doctor", async () => {
+it("a node's notices show as text, only to the administrator, and once in doctor", async () => {
   await storeNotices(farm.directory, 'n1', [{ message: 'sshd refuses \u001b[2Jkeys', hint: 'repair them' }]);
   expect(await farm.problem(/^n1: sshd refuses \?\[2Jkeys$/)).toMatchObject({ hint: 'repair them', isUrgent: true });
   expect((await farm.sh('farm doctor || true')).match(/sshd refuses/g)).toHaveLength(1);
+  const anonymous = await farm.sh('curl -s --noproxy "*" http://10.11.0.1/status');
+  expect(anonymous).toContain('n1: its own files need the attention of an administrator');
+  expect(anonymous).not.toMatch(/sshd refuses|repair them/);
   await storeNotices(farm.directory, 'n1', []);
   await farm.expectNoProblems();
 });

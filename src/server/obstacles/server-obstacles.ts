@@ -3,7 +3,7 @@ import { errorMessage } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { printable } from '../../base/printable.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
-import type { Obstacle } from '../../farm/disks/obstacle.ts';
+import type { Obstacle, ObstacleText } from '../../farm/disks/obstacle.ts';
 import type { StatusProblem } from '../../farm/machines/status.ts';
 import { readNoticesAsync } from '../../farm/managed/notices.ts';
 import type { FollowedFarm } from '../../farm/published/live.ts';
@@ -14,6 +14,12 @@ const maxPauseMs = 2000;
 
 /** Only an administrator is told users' names. */
 export type Reader = 'administrator' | 'anonymous';
+
+/** A notice can name users and the paths of a node's own files. */
+const anonymousNotice: ObstacleText = {
+  message: 'its own files need the attention of an administrator',
+  hint: 'log in to the web UI, or run on the server, as root: farm doctor',
+};
 
 export class ServerObstacles {
   private readonly live: FollowedFarm;
@@ -54,7 +60,7 @@ export class ServerObstacles {
     try {
       for (const { name: node } of published.farm.nodes)
         for (const { message, hint } of await readNoticesAsync(directory, node))
-          notices.push({ check: "nodes' files", node, message, hint });
+          notices.push({ check: "nodes' files", node, message, hint, anonymous: anonymousNotice });
       this.notices = notices;
     } catch (cause) {
       const error = errorMessage(cause);
