@@ -163,6 +163,24 @@ describe('a private tree', () => {
     await farm.expectNoProblems();
   });
 
+  it('on a remote disk that hangs does not hold up a shared path, and is still checked', async () => {
+    await farm.sh('mkdir trees; bindfs -f trees lab/state/private >/dev/null 2>&1 & echo $! >bindfs.pid');
+    try {
+      await expect.poll(() => farm.sh('findmnt -no FSTYPE lab/state/private || true'), soon).toMatch(/fuse/);
+      await farm.serve();
+      const file = await saveThesis(farm.bootPath);
+      // The kernel trusts its cache of a FUSE directory for a second.
+      await farm.sh(
+        'kill -STOP $(cat bindfs.pid); while timeout -s KILL 1 stat lab/state/private >/dev/null; do sleep 0.2; done',
+      );
+      expect(await read(await saveThesis('/home'))).toBe('first');
+      await farm.sh('kill -CONT $(cat bindfs.pid); mkdir empty; mount --bind empty lab/state/private');
+      expect(await write(file, 'wrong')).toBe(JUKEBOX);
+    } finally {
+      await farm.sh('kill -KILL $(cat bindfs.pid)');
+    }
+  });
+
   it('waits for a restart if all of state is replaced, which farm status can still say', async () => {
     await farm.serve();
     const file = await saveThesis(farm.bootPath);

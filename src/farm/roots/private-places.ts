@@ -1,13 +1,14 @@
 // Keeps an NFS process from serving nodes' roots out of directories that their paths no longer lead to. Open trees,
 // cached descriptors and the disks' queues all refer to the former directory, so the process starts afresh to move on.
 import { dirname } from 'node:path';
+import { diskOf } from '../../base/disk/disk-queue.ts';
 import { outsideCall } from '../../base/disk/waiting-call.ts';
 import { FarmError, unlessGone } from '../../base/errors.ts';
 import { examined } from '../../base/files/mounts.ts';
 import type { Log } from '../../base/log.ts';
-import type { NfsExports } from '../../protocols/nfs/exports.ts';
+import type { NfsExports, ServedTree } from '../../protocols/nfs/exports.ts';
 import { withTreeErrors } from '../../tree/disk/object.ts';
-import type { Tree } from '../../tree/tree.ts';
+import type { Eventually, ObjectId, Tree } from '../../tree/tree.ts';
 import { imagesDirectory, privateDirectory, stateDirectory } from '../config/directory.ts';
 import { firstSharedOwner } from '../config/shared.ts';
 import type { Obstacle } from '../disks/obstacle.ts';
@@ -30,7 +31,7 @@ export interface PrivatePlacesOptions {
 interface TreePlace {
   readonly tree: Tree;
   readonly directory: HeldDirectory;
-  readonly requireInPlace: () => void;
+  readonly requireInPlace: ServedTree['requireInPlace'];
 }
 
 export class PrivatePlaces {
@@ -122,8 +123,14 @@ export class PrivatePlaces {
     if (known?.tree === tree) return known;
     void known?.directory.close();
     const directory = withTreeErrors(() => new HeldDirectory(privateDirectory(this.options.live.directory, name)));
-    const requireInPlace = (): void => {
+    const queue = directory.isRemote ? diskOf(directory.path) : undefined;
+    const requireInPlace = (_id: ObjectId, moment: 'before' | 'after'): Eventually<void> => {
       if (!this.check(directory)) throw replacedError(directory.path);
+      if (queue === undefined || moment === 'before') return undefined;
+      // Another server may have to answer, so the look is a job.
+      return queue.run('read', async () => {
+        if (!(await directory.isInPlace())) throw replacedError(directory.path);
+      });
     };
     const place = { tree, directory, requireInPlace };
     this.trees.set(name, place);

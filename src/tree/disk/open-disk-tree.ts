@@ -6,6 +6,7 @@ import process from 'node:process';
 import type { Clock } from '../../base/clock.ts';
 import { diskOf } from '../../base/disk/disk-queue.ts';
 import { logsInOrder } from '../../base/disk/ordered-log.ts';
+import { isRemoteStorage } from '../../base/disk/remote-storage.ts';
 import { errorMessage, FarmError, unlessError } from '../../base/errors.ts';
 import { missingCapabilities } from '../../base/installed/privileges.ts';
 import type { Log } from '../../base/log.ts';
@@ -47,12 +48,10 @@ interface DiskTreeOptions {
 /** Types of file systems, from statfs(2). */
 const overlayMagic = 0x794c7630;
 const tmpfsMagic = 0x01021994;
-const nfsMagic = 0x6969;
-const fuseMagic = 0x65735546;
 
 function storageOf(type: number): Storage {
   if (type === tmpfsMagic) return 'memory';
-  return [overlayMagic, nfsMagic, fuseMagic].includes(type) ? 'indirect' : 'local';
+  return type === overlayMagic || isRemoteStorage(type) ? 'indirect' : 'local';
 }
 
 function hasFileCapabilities(): boolean {

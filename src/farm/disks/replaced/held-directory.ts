@@ -1,10 +1,20 @@
 // Holds a directory open, and notices when its path leads elsewhere: a disk was mounted over it or unmounted, it was
 // renamed, or a symlink was changed. The descriptor keeps the former directory within reach, so that the server can
 // compare the two, and an administrator can copy from it (docs/decisions/shared-paths.md#replaced-directories).
-import { type BigIntStats, closeSync, constants, fstatSync, openSync, readFileSync, statSync } from 'node:fs';
+import {
+  type BigIntStats,
+  closeSync,
+  constants,
+  fstatSync,
+  openSync,
+  readFileSync,
+  statfsSync,
+  statSync,
+} from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { closeAsync } from '../../../base/disk/async-fs.ts';
 import { tryWriting } from '../../../base/disk/disk-failure.ts';
+import { isRemoteStorage } from '../../../base/disk/remote-storage.ts';
 import { hasCode, systemCode, unlessError } from '../../../base/errors.ts';
 import { O_PATH } from '../../../tree/disk/descriptors.ts';
 import { identityOf } from '../../../tree/disk/object.ts';
@@ -25,6 +35,8 @@ export class HeldDirectory {
   readonly path: string;
   /** Undefined while the path leads to the directory that is held. */
   replacement: Replacement | undefined;
+  /** Another server or program must answer for the directory, so that any look at it can wait. */
+  readonly isRemote: boolean;
   private readonly held: BigIntStats;
   private fd: number | undefined;
 
@@ -34,6 +46,7 @@ export class HeldDirectory {
     const fd = openSync(path, O_PATH | constants.O_DIRECTORY);
     try {
       this.held = fstatSync(fd, { bigint: true });
+      this.isRemote = isRemoteStorage(statfsSync(path).type);
     } catch (error) {
       closeSync(fd);
       throw error;
@@ -48,9 +61,10 @@ export class HeldDirectory {
 
   /**
    * Costs one system call. The kernel keeps the path of an open directory cached, so that call waits for no local disk.
-   * Throws system errors.
+   * A remote directory has the result of the last `isInPlace` instead. Throws system errors.
    */
   isInPlaceNow(): boolean {
+    if (this.isRemote) return this.replacement === undefined;
     // Only `isInPlace` ends a replacement, so that a change is never let through while a copy is being compared.
     return (
       this.replacement === undefined && this.note(unlessError(absentCodes, () => statSync(this.path, { bigint: true })))
