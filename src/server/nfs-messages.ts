@@ -72,6 +72,8 @@ export type ToProcess =
 export type FromProcess =
   | { readonly kind: 'ready' }
   | { readonly kind: 'disks'; readonly reports: readonly DiskReport[] }
+  /** Asks for a new rendering of the overlays. */
+  | { readonly kind: 'render' }
   /** Replaces the earlier list of this process. */
   | { readonly kind: 'obstacles'; readonly obstacles: readonly Obstacle[] }
   /** A reply; `error` is set on failure. */

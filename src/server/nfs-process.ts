@@ -97,6 +97,7 @@ async function start({
   const images = new Images(directory, served.overlay);
   const views = new NodeViews(farm, images, systemClock, log);
   views.setLogins(logins);
+  views.renderAgain = () => sendToParent({ kind: 'render' });
   const observe = (event: NfsEvent) =>
     sendToParent({ kind: 'observed', event, begins: event.kind === 'mounted' && views.isBootMount(event.path) });
   const ring = nfsDoneCalls(directory, index);

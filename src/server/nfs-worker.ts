@@ -94,6 +94,7 @@ export class NfsWorker {
         } else if (received.kind === 'observed') this.observe(received.event, received.begins);
         else if (received.kind === 'disks') this.disks.receive(received.reports);
         else if (received.kind === 'obstacles') this.obstacles = received.obstacles;
+        else if (received.kind === 'render') void live.readNow();
         else if (received.kind === 'answer') this.pendingRequests.get(received.number)?.(received);
         else {
           this.becameReady();

@@ -12,16 +12,18 @@ function markPath(farm: string, node: string): string {
 }
 
 /** Throws system errors. */
-export async function markKeyReader(farm: string, node: string, isReader: boolean): Promise<void> {
-  const path = markPath(farm, node);
-  if (isReader) await withOpenFile(path, 'a', (fd) => chownToDirectoryOwnerAsync(fd, privateDirectory(farm, node)));
-  else await unlessMissing(unlinkAsync(path));
+export function markKeyReader(farm: string, node: string): Promise<void> {
+  return withOpenFile(markPath(farm, node), 'a', (fd) => chownToDirectoryOwnerAsync(fd, privateDirectory(farm, node)));
 }
 
-/** A node with its root in RAM gets keys and settings together, when it boots. */
+/** Returns true if the node had the mark. Throws system errors. */
+export async function unmarkKeyReader(farm: string, node: string): Promise<boolean> {
+  return (await unlessMissing(unlinkAsync(markPath(farm, node)).then(() => true))) ?? false;
+}
+
+/** A node whose root is to be in RAM counts too, since it may still run from its private tree. */
 export function nodesNeedingHomeKeys(directory: string, { nodes }: Pick<Farm, 'nodes'>): readonly string[] {
   return nodes
-    .filter(({ profile }) => profile.root === 'nfs')
     .map(({ name }) => name)
     .filter((name) => !existsSync(markPath(directory, name)) && existsSync(privateDirectory(directory, name)));
 }

@@ -11,7 +11,7 @@ import { TreeError } from '../../tree/tree.ts';
 import type { Farm } from '../config/farm.ts';
 import { correctionNotices } from './correction-notices.ts';
 import { type GivenLines, givenNames, linesGivenAs, readGivenLines } from './given-lines.ts';
-import { markKeyReader } from './key-readers.ts';
+import { markKeyReader, unmarkKeyReader } from './key-readers.ts';
 import { type GivenEntry, type LastGiven, readLastGiven, storeLastGiven } from './last-given.ts';
 import { correctLineFile } from './line-files.ts';
 import { type LineRule, lineRules } from './line-rules.ts';
@@ -21,7 +21,7 @@ import { isUntouched, NodeFiles, overlayText } from './node-files.ts';
 import { type Notice, storeNotices } from './notices.ts';
 import { changedOwnedFiles, isOwned } from './owned-files.ts';
 import { checkRootAccess } from './root-access.ts';
-import { homeKeysPath } from './root-keys.ts';
+import { homeKeysPath, lacksSshKeys } from './root-keys.ts';
 import { type AccountFile, missingAccounts, systemAccountFiles, systemNames } from './system-accounts.ts';
 
 /** Nothing else in these is moved or removed, since PAM's jumps count lines. */
@@ -54,19 +54,25 @@ const records = new WeakMap<Farm, Promise<GivenLines | undefined>>();
 /** What was last stored for each open tree, so that one without notices needs no disk. */
 const storedNotices = new WeakMap<PrivateStore, readonly Notice[]>();
 
+export interface Occasion {
+  /** The node has nothing in its cache, and its sshd has yet to start. */
+  readonly isBoot: boolean;
+  /** Has the overlays rendered again, since the node now needs the keys in root's home. */
+  readonly renderAgain: () => void;
+}
+
 /**
- * Changes nothing in a root that has not touched these files. With `isBoot`, the node has nothing in its cache, and its
- * sshd has yet to start. Never rejects: a file that fails is logged.
+ * Changes nothing in a root that has not touched these files. Never rejects: a file that fails is logged.
  */
 export async function enforceManagedFiles(
   farm: Farm,
   store: PrivateStore,
   clock: Clock,
   log: Log,
-  isBoot = false,
+  occasion: Occasion,
 ): Promise<void> {
   const node = store.root.client.host;
-  const notices = await new Enforcement(farm, new NodeFiles(store, clock), log, isBoot).run();
+  const notices = await new Enforcement(farm, new NodeFiles(store, clock), log, occasion).run();
   if (isDeepStrictEqual(notices, storedNotices.get(store))) return;
   for (const { message, hint } of notices) log('warn', 'private.notice', { node, notice: message, hint });
   try {
@@ -83,18 +89,20 @@ class Enforcement {
   private readonly log: Log;
   private readonly node: string;
   private readonly isBoot: boolean;
+  private readonly renderAgain: () => void;
   private readonly notices: Notice[] = [];
   private readonly writes: Promise<void>[] = [];
   private last: LastGiven = new Map();
   /** A file that could not be corrected keeps its entry of `last`. */
   private next = new Map<string, GivenEntry>();
 
-  constructor(farm: Farm, files: NodeFiles, log: Log, isBoot: boolean) {
+  constructor(farm: Farm, files: NodeFiles, log: Log, { isBoot, renderAgain }: Occasion) {
     this.farm = farm;
     this.files = files;
     this.log = log;
     this.node = files.client.host;
     this.isBoot = isBoot;
+    this.renderAgain = renderAgain;
   }
 
   /** Returns what is left for the administrator to do. */
@@ -165,7 +173,15 @@ class Enforcement {
     const former = linesGivenAs(record, givenNames(record, homeKeysPath, this.files.client));
     const { readsFarmKeys, notices } = await checkRootAccess(this.files, former);
     this.notices.push(...notices);
-    if (this.isBoot || !readsFarmKeys) this.store(() => markKeyReader(this.farm.directory, this.node, readsFarmKeys));
+    if (!readsFarmKeys) this.store(() => this.bringKeysHome());
+    else if (this.isBoot) this.store(() => markKeyReader(this.farm.directory, this.node));
+  }
+
+  /** The pass that follows the rendering finds no mark and is no boot, so it never asks for another. */
+  private async bringKeysHome(): Promise<void> {
+    const wasReader = await unmarkKeyReader(this.farm.directory, this.node);
+    const given = overlayText(this.files.at(homeKeysPath).below) ?? '';
+    if ((wasReader || this.isBoot) && lacksSshKeys(given)) this.renderAgain();
   }
 
   private async reclaim(paths: readonly string[]): Promise<void> {

@@ -28,9 +28,7 @@ const overlayHint = `farm overlay edit /${homeKeysPath} --node NODE`;
 
 /** `formerLines` has all that the overlays have ever given to this node as root's keys. */
 export async function checkRootAccess(files: NodeFiles, formerLines: ReadonlySet<string>): Promise<RootAccess> {
-  const places = [...sshdMainFiles, ...sshdDropInDirectories.flatMap((path) => files.pathsIn(path))].map(
-    (path) => [path, files.at(path)] as const,
-  );
+  const places = sshdPlaces(files);
   const login = await loginBy(places, 'seen', (place) => files.seenText(place));
   const ofBase = await loginBy(places, 'below', (place) => files.baseText(place));
   const seen = (path: string) => files.at(path).seen;
@@ -51,6 +49,20 @@ export async function checkRootAccess(files: NodeFiles, formerLines: ReadonlySet
   return { readsFarmKeys: obstacle === undefined, notices: notices.filter((notice) => notice !== false) };
 }
 
+function sshdPlaces(files: NodeFiles): readonly (readonly [string, Place])[] {
+  const paths = [...sshdMainFiles, ...sshdDropInDirectories.flatMap((path) => files.pathsIn(path))];
+  return paths.map((path) => [path, files.at(path)]);
+}
+
+/** Changes with all that decides `readsFarmKeys`, and reads no file. */
+export function sshdStamp(files: NodeFiles): string {
+  const directories = ['', 'etc', 'etc/ssh'].map((path) => files.at(path).seen);
+  return JSON.stringify([
+    directories.map((seen) => [seen?.uid, seen?.mode]),
+    sshdPlaces(files).map(([path, { seen }]) => [path, seen?.id, seen?.size, seen?.mtime]),
+  ]);
+}
+
 async function loginBy(
   places: readonly (readonly [string, Place])[],
   side: 'seen' | 'below',
@@ -66,7 +78,7 @@ function farmKeysNotice(obstacle: string): Notice {
     message: `sshd refuses the keys in /${farmKeysPath}, because ${obstacle}`,
     hint:
       `correct that on the node, where sshd must read /${farmKeysSetting}; ` +
-      `after the next change of farm.yaml, the keys are also in /${homeKeysPath}`,
+      `meanwhile the keys are also in /${homeKeysPath}`,
   };
 }
 

@@ -17,6 +17,11 @@ export function overlayFileText({ body }: OverlayFile): string {
   return body.kind === 'bytes' ? body.bytes.toString('latin1') : '';
 }
 
+/** Returns true for a version of authorized_keys that leaves `ssh_keys` to farm's file. */
+export function lacksSshKeys(text: string): boolean {
+  return text.includes(keysElsewhere);
+}
+
 function isHomeKeys({ path }: OverlayFile): boolean {
   return path.split('$$')[0] === homeKeysPath;
 }
@@ -47,7 +52,7 @@ export function placeRootKeys(
     const { body, size, origin } = whole;
     const path = file.path.replace(homeKeysPath, farmKeysPath);
     if (!files.has(path)) files.set(path, { path, mode: 0o600, uid: 0, gid: 0, body, size, origin });
-    if (isHomeNeeded && text.includes(keysElsewhere)) files.set(file.path, whole);
+    if (isHomeNeeded && lacksSshKeys(text)) files.set(file.path, whole);
     if (!isHomeNeeded && !isOwn(file)) files.set(file.path, withText(file, `${keysElsewhere}\n`));
   }
 }
@@ -56,7 +61,7 @@ export function placeRootKeys(
 export function withHomeKeys(files: readonly OverlayFile[]): readonly OverlayFile[] {
   const byPath = new Map(files.map((file) => [file.path, file]));
   return files.map((file) => {
-    const lacksKeys = isHomeKeys(file) && overlayFileText(file).includes(keysElsewhere);
+    const lacksKeys = isHomeKeys(file) && lacksSshKeys(overlayFileText(file));
     const whole = lacksKeys ? byPath.get(file.path.replace(homeKeysPath, farmKeysPath)) : undefined;
     return whole === undefined ? file : { ...file, body: whole.body, size: whole.size };
   });

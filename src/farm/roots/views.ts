@@ -30,6 +30,7 @@ import type { Obstacle } from '../disks/obstacle.ts';
 import { imageHistory } from '../images/image-history.ts';
 import type { Images, ImageVersion } from '../images/images.ts';
 import { enforceManagedFiles } from '../managed/managed-files.ts';
+import { SshdWatch, sshdWatchIntervalMs } from '../managed/sshd-watch.ts';
 import type { FollowedFarm, Published } from '../published/live.ts';
 import { holdJournals, isHeld } from './backup-hold.ts';
 import {
@@ -83,6 +84,10 @@ export class NodeViews implements NfsExports {
   readonly shared: SharedTrees;
   /** Returns a promise while the directory of the private trees is replaced, which holds up background work. */
   untilInPlace: () => Promise<void> | undefined = () => undefined;
+  /** Asks `farm serve` to render the overlays again. */
+  renderAgain: () => void = () => {};
+  private readonly sshdWatch: SshdWatch;
+  private readonly sshdTimer = setInterval(() => this.watchSshd(), sshdWatchIntervalMs).unref();
 
   /** Missing image versions that were logged already, by node. */
   private readonly gone = new Map<string, ImageVersion>();
@@ -99,6 +104,7 @@ export class NodeViews implements NfsExports {
     this.log = log;
     this.images = images;
     this.clock = clock;
+    this.sshdWatch = new SshdWatch(clock);
     this.shared = new SharedTrees(live.directory, clock, log, () => live.published.farm);
     this.disk = new DiskSpace(
       () => diskSpace(stateDirectory(live.directory)),
@@ -170,11 +176,19 @@ export class NodeViews implements NfsExports {
       const node = byName.get(name);
       if (this.open.get(name)?.store !== store) return;
       if (node !== undefined) await followForget(node, store).catch((error: unknown) => this.logError(error));
-      await enforceManagedFiles(farm, store, this.clock, this.log, atBoot);
+      await enforceManagedFiles(farm, store, this.clock, this.log, { isBoot: atBoot, renderAgain: this.renderAgain });
     };
     clearTimeout(this.repeats.get(name));
     this.repeats.set(name, setTimeout(() => this.isClosed || this.enqueue(name, enforce), cacheLifeMs).unref());
     return enforce(isBoot);
+  }
+
+  private watchSshd(): void {
+    for (const [name, { store }] of this.open)
+      this.sshdWatch.hasChanged(store).then(
+        (hasChanged) => hasChanged && !this.isClosed && this.enqueue(name, () => this.enforce(name, store)),
+        (error: unknown) => this.open.get(name)?.store === store && this.logError(error),
+      );
   }
 
   readonly view = (owner: number, generation: number, client: Ipv4): ServedTree | undefined => {
@@ -465,6 +479,7 @@ export class NodeViews implements NfsExports {
   async close(): Promise<void> {
     this.isClosed = true;
     this.watcher.close();
+    clearInterval(this.sshdTimer);
     await this.work.finished();
     clearInterval(this.holding);
     for (const timer of this.repeats.values()) clearTimeout(timer);

@@ -1,5 +1,6 @@
 // Tests farm's file of root's keys on a node that has booted with it, and the warnings about what sshd makes of it.
-import { expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { sshdWatchIntervalMs } from '../../../src/farm/managed/sshd-watch.ts';
 import { publicKey, ServedNode, type Settings } from './served-node.ts';
 
 const homeFile = '/root/.ssh/authorized_keys';
@@ -92,6 +93,31 @@ it.each([
   await node.append(config, text);
   await node.boot();
   expect(await node.findings()).toEqual([]);
+});
+
+describe.each<readonly [string, Deed]>([
+  ['replaces sshd_config', (node) => node.replace('/etc/ssh/sshd_config', 'X11Forwarding no\n')],
+  ['gives /etc to a user', (node) => node.change('/etc', { uid: 1000 })],
+])('root is not locked out of a node that %s', (_what, deed) => {
+  const refused = [expect.stringMatching(/^n1: sshd refuses the keys in \/etc\/ssh\/farm_authorized_keys/)];
+
+  it.each(['boots', 'goes on running'])('and %s', async (sequel) => {
+    vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+    onTestFinished(() => void vi.useRealTimers());
+    const node = await booted();
+    await deed(node);
+    if (sequel === 'boots') await node.boot();
+    else vi.advanceTimersByTime(sshdWatchIntervalMs);
+    await expect.poll(() => node.lines(homeFile), { timeout: 20_000 }).toEqual(keys('boss'));
+    expect(await node.findings()).toEqual(refused);
+  });
+});
+
+it('a node whose root is to be in RAM keeps the keys in its home while it runs with an older sshd', async () => {
+  const node = await ServedNode.start({});
+  await node.tree();
+  await node.configure({ profile: 'root: ram' });
+  expect(await node.lines(homeFile)).toEqual(keys('boss'));
 });
 
 it("a node that hides farm's file gets the keys in root's home, until it has booted with that file again", async () => {

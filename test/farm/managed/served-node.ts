@@ -97,7 +97,9 @@ ${more}\n`,
       keepsHistory,
     });
     const clock = { now: () => 1_800_000_000_000 };
-    this.running = { live, views: new NodeViews(live, new Images(directory, live.published.overlay), clock, log) };
+    const views = new NodeViews(live, new Images(directory, live.published.overlay), clock, log);
+    views.renderAgain = () => void live.readNow();
+    this.running = { live, views };
   }
 
   async stop(): Promise<void> {
