@@ -53,6 +53,7 @@ export class NfsWorker {
   private ready = false;
   private closing = false;
   private readonly waiting: Socket[] = [];
+  private readonly unsent = new Set<Socket>();
   private readonly pendingRequests = new Map<number, (received: WorkerReply) => void>();
   private callbacks = 0;
   private logins: Logins = new Map();
@@ -131,6 +132,8 @@ export class NfsWorker {
     this.relay.close();
     this.disks.processEnded();
     this.obstacles = [];
+    for (const socket of this.unsent) socket.destroy();
+    this.unsent.clear();
     for (const settle of this.pendingRequests.values())
       settle({ answer: undefined, error: 'the NFS process ended before it answered' });
     if (this.closing || !wasReady) return;
@@ -194,18 +197,25 @@ export class NfsWorker {
   }
 
   take(socket: Socket): void {
-    if (this.ready)
-      this.child?.send(
-        { kind: 'connection' } satisfies ToProcess,
-        socket,
-        { keepOpen: false },
-        (error) => error !== null && socket.destroy(),
-      );
+    if (this.ready) this.handOver(socket);
     else if (this.closing || this.waiting.length >= maxQueuedConnections) socket.destroy();
     else {
       this.waiting.push(socket);
       socket.on('error', () => socket.destroy()); // the client has closed the connection
     }
+  }
+
+  /**
+   * Node.js sends a socket only when the one before is acknowledged, and closes neither if the process ends first. Their
+   * nodes would wait for ever, so this closes the server's copy itself.
+   */
+  private handOver(socket: Socket): void {
+    this.unsent.add(socket);
+    socket.on('error', () => socket.destroy());
+    this.child?.send({ kind: 'connection' } satisfies ToProcess, socket, { keepOpen: true }, () => {
+      this.unsent.delete(socket);
+      socket.destroy();
+    });
   }
 
   private send(message: ToProcess): void {

@@ -9,7 +9,7 @@ import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { makeSmallImage } from '../support/small-farm.ts';
 
 const top = fileURLToPath(new URL('../..', import.meta.url));
@@ -168,6 +168,23 @@ describe.skipIf(lacking !== undefined)(`the NFS processes${lacking === undefined
     expect(nfsProcesses()).toHaveLength(2);
     expect(nfsProcesses()).not.toContain(killed);
   });
+
+  it('leave no connection open that was on its way to them when they ended', async () => {
+    const killed = nfsProcesses();
+    for (const pid of killed) process.kill(pid, 'SIGSTOP');
+    const connect = `for (let count = 0; count < 3; count += 1)
+      net.connect({ port: 2049, host: '10.11.0.1', localAddress: '10.11.0.11' }).on('error', () => {}).resume();`;
+    const client = spawn('ip', ['netns', 'exec', space, process.execPath, '-e', connect]);
+    onTestFinished(() => void client.kill());
+    const sockets = (...filter: readonly string[]) => inside('ss', '-Htn', ...filter, 'sport = 2049').trim();
+    await until(
+      'the server has accepted all',
+      () => sockets('state', 'established').split('\n').length === 3 && /^LISTEN +0 /.test(sockets('-l')),
+    );
+    for (const pid of killed) process.kill(pid, 'SIGKILL');
+    await until('all connections are closed', () => client.exitCode === 0);
+    expect(nodesRead()).toMatchObject(all);
+  }, 60_000);
 
   it('exit when the server is killed, and a new server works', async () => {
     const before = nfsProcesses();
