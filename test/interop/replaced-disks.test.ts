@@ -71,6 +71,18 @@ describe('a shared path', () => {
     expect(await read(file)).toBe('under a new disk');
   });
 
+  it("does not lead a file's handle to its other name in a copy without hard links", async () => {
+    await farm.serve();
+    const file = await saveThesis('/home');
+    await farm.sh(`ln lab/shared/home/ann/thesis lab/shared/home/ann/version1
+      disk larger; cp -a --no-preserve=links lab/shared/home/. larger; mount --bind larger lab/shared/home`);
+    await expect.poll(() => write(file, 'wrong'), soon).toBe(STALE);
+    expect(await farm.sh('cat larger/ann/thesis larger/ann/version1')).toBe('firstfirst');
+    const { handle: root = file } = await farm.nfs.mount('/home');
+    const { handle: home = file } = await farm.nfs.lookup(root, 'ann');
+    expect(await read((await farm.nfs.lookup(home, 'thesis')).handle ?? file)).toBe('first');
+  });
+
   it('takes no changes on an empty disk or an older copy, and says where the saved files are', async () => {
     await farm.serve();
     const file = await saveThesis('/home');
@@ -120,6 +132,9 @@ describe('a shared path', () => {
   it('refuses changes below a disk that is mounted inside it', async () => {
     await farm.serve();
     const file = await saveThesis('/home');
+    await farm.sh(
+      'mkdir -p lab/shared/home/.zfs/snapshot; cd lab/shared/home/.zfs/snapshot; mkdir daily; mount -t tmpfs none daily',
+    );
     await farm.sh('disk own; cp -a lab/shared/home/ann/. own; mount --bind own lab/shared/home/ann');
     expect(await write(file, 'wrong')).toBe(STALE);
     await followHint(/^a disk was mounted over shared\/home\/ann /);

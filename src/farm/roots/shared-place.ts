@@ -88,7 +88,8 @@ export class SharedPlace {
   }
 
   private pointsInside(): readonly string[] {
-    return mountPoints().filter((point) => isBelow(point, this.realPath));
+    // ZFS mounts a snapshot whenever somebody looks into it, which hides nothing (zfsconcepts(7)).
+    return mountPoints().filter((point) => isBelow(point, this.realPath) && !point.includes('/.zfs/snapshot/'));
   }
 
   private async look(signal: AbortSignal): Promise<void> {
@@ -96,10 +97,16 @@ export class SharedPlace {
     this.newPoints = this.pointsInside().filter((point) => !this.expectedPoints.includes(point));
     if (!(await directory.isInPlace())) {
       const identities = new Map<Identity, Identity>();
+      const split = new Set<Identity>();
       const onMatch = (original: BigIntStats, copy: BigIntStats): void => {
-        if (tree.hasId(identityOf(original))) identities.set(identityOf(original), identityOf(copy));
+        const [from, to] = [identityOf(original), identityOf(copy)];
+        if (!tree.hasId(from)) return;
+        if ((identities.get(from) ?? to) !== to) split.add(from);
+        identities.set(from, to);
       };
       const isSuperseded = await directory.isSuperseded({ onMatch, signal });
+      // A handle does not tell by which of its hard links a file was opened, so it goes stale if they are separate now.
+      for (const identity of split) identities.delete(identity);
       if (signal.aborted) return;
       if (isSuperseded && (await adopt(identities))) return this.log.adopted(directory);
       if (isSuperseded) directory.replacement = { kind: 'absent' };
