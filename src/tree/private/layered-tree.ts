@@ -19,7 +19,7 @@ import { UserViews } from '../user-views.ts';
 import { ChangeClock } from './change-clock.ts';
 import type { Change } from './changes.ts';
 import { type LayeredOptions, LayeredReader } from './layered-reader.ts';
-import { overridesAfter } from './origins.ts';
+import { overridesAfter, overridesWhenMoved } from './origins.ts';
 import { roundUpToBlocks } from './private-state.ts';
 import { checkQuota, fullPart, maxWriteGrowth, objectBytes, type Quota, spaceWithin } from './quota.ts';
 import { copiedUp } from './reconcile.ts';
@@ -313,7 +313,7 @@ export class LayeredTree extends LayeredReader implements Tree {
       if (target !== undefined) changes.push(this.replaceTarget(from, target, isDirectory));
       const copy = moved.content === 'base' && !isSillyName(newName) ? await this.copyIfItFits(moved) : {};
       changes.push(
-        { put: { ...moved, ...copy, parent: to, ctime: this.times.now() } },
+        { put: { ...moved, ...copy, overrides: overridesWhenMoved(moved), parent: to, ctime: this.times.now() } },
         this.removeEntry(from, name),
         this.addEntry(to, newName, id),
       );

@@ -80,6 +80,11 @@ export function overridesAfter(
   return overrides;
 }
 
+/** A directory that an earlier image had must not take owner and mode from a later one at its new path. */
+export function overridesWhenMoved({ id, overrides }: PrivateObject): Overrides | undefined {
+  return id < firstPrivateId ? overrides : undefined;
+}
+
 /** Owner and mode of an ordinary directory. */
 export const plainDirectory = { mode: 0o755, uid: 0, gid: 0 } as const;
 

@@ -150,6 +150,15 @@ it('a written file is a conflict under a new hard link, if the booted version is
   expect([await node.text('/x'), node.conflicts()]).toEqual(['mine', ['/x changed changed', '/y changed changed']]);
 });
 
+it('a moved directory of an earlier image keeps its mode if the image gains its new path', async () => {
+  node = await TestNode.booted({ '/keys': { mode: 0o700 } });
+  await node.write('/keys/mine', 'secret');
+  await node.boot(imageOf({}));
+  await node.rename('/keys', '/srv');
+  await node.boot(imageOf({ '/srv': {} }));
+  expect((await node.item('/srv')).mode).toBe(0o700);
+});
+
 it('a written file takes a stricter mode from the image, but no other', async () => {
   const withMode = (mode: number) => imageOf({ '/app.conf': { text: 'image', mode } });
   node = await TestNode.booted({ '/app.conf': 'image' });
