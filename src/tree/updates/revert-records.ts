@@ -74,7 +74,16 @@ export function* lastTaken(root: Root): Steps<readonly TakenRecord[] | undefined
 }
 
 export function* storeLastTaken(draft: Draft, records: readonly TakenRecord[] | undefined): Steps {
-  yield* storing(draft, makeDiscardedDirectory(draft), lastName, records && { taken: records });
+  const directory = makeDiscardedDirectory(draft);
+  const old = entryOf(draft, directory, lastName);
+  // Nothing else has the owners and modes that the last revert took.
+  if (
+    records !== undefined &&
+    old !== undefined &&
+    (yield* lastTaken(draft))?.some(({ values }) => values !== undefined)
+  )
+    draft.link(directory, `earlier-revert-${old}.json`, old);
+  yield* storing(draft, directory, lastName, records && { taken: records });
 }
 
 function digestOf(json: string): Steps<Digest> {

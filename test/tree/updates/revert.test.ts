@@ -322,6 +322,19 @@ describe('an undo', () => {
     expect((await node.undo()).paths).toEqual([]);
   });
 
+  it('covers only the last revert, but the modes that an earlier one took stay on record', async () => {
+    node = await TestNode.booted(image('1'));
+    await node.change('/etc/motd', { mode: 0o600 });
+    await put({ '/etc/shells': 'mine' });
+    await node.revert('/etc/motd');
+    await node.revert('/etc/shells');
+    expect((await node.undo()).paths).toEqual(['/etc/shells']);
+    const earlier = node.paths('/.farm-discarded').find((path) => path.includes('/earlier-revert-')) ?? '';
+    expect(JSON.parse((await node.text(earlier)) ?? '').taken).toMatchObject([
+      { path: '/etc/motd', values: { mode: 0o600 } },
+    ]);
+  });
+
   it('is refused once the node has installed other packages', async () => {
     node = await TestNode.booted(image('1'));
     await tryKerberos();
