@@ -6,7 +6,13 @@ import { TLSSocket } from 'node:tls';
 import { errorMessage, FarmError, systemCode } from '../base/errors.ts';
 import { withPlainSpacing } from '../base/files/plain-spacing.ts';
 import { readInput } from '../base/files/read-input.ts';
-import { isCertificateError, trustedCas } from '../base/network/trusted-cas.ts';
+import {
+  type CertificateProblem,
+  certificateProblem,
+  contextTrusting,
+  isCertificateError,
+  trustedCas,
+} from '../base/network/trusted-cas.ts';
 import type { RedfishResponse, RedfishTransport } from './redfish-response.ts';
 import type { RedfishPower } from './setting.ts';
 
@@ -73,7 +79,10 @@ function exchange(
 ): Promise<RedfishResponse> {
   const host = url.hostname;
   // Node.js has no certificate pinning, so verify after the handshake.
-  const trust = ca === undefined ? { secureContext: trustedCas() } : { ca, rejectUnauthorized: false };
+  const trust =
+    ca === undefined
+      ? { secureContext: trustedCas() }
+      : { secureContext: contextTrusting(ca), rejectUnauthorized: false };
   return new Promise((settle, reject) => {
     const outgoing = request(
       url,
@@ -111,7 +120,16 @@ function exchange(
 function sendIfTrusted(outgoing: ClientRequest, socket: Socket, body: string | undefined, ca: string): void {
   if (!(socket instanceof TLSSocket)) throw new Error('an HTTPS request has no TLS socket');
   if (socket.authorized || isPinned(socket, ca)) outgoing.end(body);
-  else outgoing.destroy(untrusted(outgoing.host, String(socket.authorizationError)));
+  else if (!ca.includes('CERTIFICATE-----')) outgoing.destroy(notPem());
+  else outgoing.destroy(untrusted(outgoing.host, certificateProblem(String(socket.authorizationError))));
+}
+
+function notPem(): FarmError {
+  return new FarmError(
+    'power.certificate',
+    'the file that `ca` names in farm.yaml has no certificate in PEM format',
+    'convert a binary one with: openssl x509 -inform der -in FILE -out ca.pem',
+  );
 }
 
 /**
@@ -122,9 +140,14 @@ function isPinned(socket: TLSSocket, ca: string): boolean {
   return shown !== undefined && ca.replace(/\s/g, '').includes(shown.replace(/\s/g, ''));
 }
 
-function untrusted(host: string, reason: string, cause?: Error): FarmError {
-  const hint =
-    'set `ca` in farm.yaml to that certificate, or to the CA that issued it for this address; or, in a network that you trust, set `insecure: true`';
+const remedies: Readonly<Record<CertificateProblem['kind'], string>> = {
+  name: 'write the name in the certificate as `address` in farm.yaml, or set `ca` to that certificate itself',
+  date: "check this server's clock, and renew the certificate, or set `ca` in farm.yaml to that certificate itself",
+  issuer: 'set `ca` in farm.yaml to that certificate, or to the CA that issued it for this address',
+};
+
+function untrusted(host: string, { kind, reason }: CertificateProblem, cause?: Error): FarmError {
+  const hint = `${remedies[kind]}; or, in a network that you trust, set \`insecure: true\``;
   return new FarmError('power.certificate', `the certificate of ${host} is not trusted: ${reason}`, hint, cause);
 }
 
@@ -138,7 +161,7 @@ function failure(error: Error, host: string): FarmError {
       'check that this server can reach the controller',
       error,
     );
-  if (isCertificateError(error)) return untrusted(host, errorMessage(error), error);
+  if (isCertificateError(error)) return untrusted(host, certificateProblem(code, errorMessage(error)), error);
   return new FarmError(
     'power.silent',
     `${host} cannot be reached: ${errorMessage(error)}`,

@@ -29,8 +29,13 @@ let cached: { readonly context: SecureContext; readonly madeAt: number } | undef
 export function trustedCas(): SecureContext {
   const now = performance.now();
   if (cached === undefined || now - cached.madeAt > contextLifeMs)
-    cached = { context: createSecureContext({ ca: trustedCertificates(process.env) }), madeAt: now };
+    cached = { context: contextTrusting(trustedCertificates(process.env)), madeAt: now };
   return cached.context;
+}
+
+/** Like curl, this accepts an intermediate CA without its root, since a site often hands out only its issuing CA. */
+export function contextTrusting(ca: string | string[]): SecureContext {
+  return createSecureContext({ ca, allowPartialTrustChain: true });
 }
 
 /** Returns each certificate apart, so that a damaged one does not hide those after it. */
@@ -59,4 +64,25 @@ const certificateCodes =
 /** Returns true if a connection failed because the server's certificate was not accepted. */
 export function isCertificateError(error: unknown): boolean {
   return certificateCodes.test(systemCode(error) ?? '');
+}
+
+export interface CertificateProblem {
+  /** `issuer` is the only kind that another CA can cure. */
+  readonly kind: 'name' | 'date' | 'issuer';
+  readonly reason: string;
+}
+
+const problems: Readonly<Record<string, CertificateProblem>> = {
+  ERR_TLS_CERT_ALTNAME_INVALID: { kind: 'name', reason: 'it was issued for another name or address' },
+  CERT_HAS_EXPIRED: { kind: 'date', reason: 'it or its CA has expired' },
+  CERT_NOT_YET_VALID: { kind: 'date', reason: 'it or its CA is not valid yet' },
+  DEPTH_ZERO_SELF_SIGNED_CERT: { kind: 'issuer', reason: 'it is self-signed' },
+  SELF_SIGNED_CERT_IN_CHAIN: { kind: 'issuer', reason: 'its CA is unknown' },
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: { kind: 'issuer', reason: 'its CA is unknown' },
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE: { kind: 'issuer', reason: 'its CA is unknown' },
+};
+
+/** Explains the code of a certificate error. A rare code is explained by `message`. */
+export function certificateProblem(code: string, message: string = code): CertificateProblem {
+  return problems[code] ?? { kind: 'issuer', reason: message };
 }

@@ -3,7 +3,7 @@
 
 import type { IncomingMessage } from 'node:http';
 import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
-import { isCertificateError } from '../../base/network/trusted-cas.ts';
+import { type CertificateProblem, certificateProblem, isCertificateError } from '../../base/network/trusted-cas.ts';
 import { prepareRequest, proxyError, proxyUnreachableError } from './connection.ts';
 import { proxyFor } from './proxy.ts';
 
@@ -89,18 +89,21 @@ async function sendOnce({ url, method, headers, body, env, signal }: RegistryReq
   throw proxyError(proxy, 'requires a valid user and password');
 }
 
+const certificateRemedies: Readonly<Record<CertificateProblem['kind'], string>> = {
+  name: 'call the registry by the name in its certificate, or give it a certificate for this name',
+  date: "check this server's clock, and renew the registry's certificate",
+  issuer:
+    'add its CA, or the certificate itself if it is self-signed, to those of this machine (update-ca-certificates), ' +
+    'or set NODE_EXTRA_CA_CERTS to that file',
+};
+
 function failure(error: Error, url: URL): Error {
   if (error instanceof TransientError || error instanceof FarmError) return error;
   const code = systemCode(error) ?? '';
   if (isCertificateError(error)) {
-    const hint =
-      "add its CA to those of this machine (update-ca-certificates), or set NODE_EXTRA_CA_CERTS to the CA's file; or write http:// for a registry without TLS in a network that you trust";
-    return new FarmError(
-      'registry.certificate',
-      `the certificate of ${url.host} is not trusted: ${errorMessage(error)}`,
-      hint,
-      error,
-    );
+    const { kind, reason } = certificateProblem(code, errorMessage(error));
+    const message = `the certificate of ${url.host} is not trusted: ${reason}`;
+    return new FarmError('registry.certificate', message, certificateRemedies[kind], error);
   }
   if (code === 'EPROTO' || code === 'ERR_SSL_WRONG_VERSION_NUMBER' || /wrong version number/i.test(error.message)) {
     return new FarmError(
@@ -124,7 +127,10 @@ function failure(error: Error, url: URL): Error {
       'check the name and port; is the registry running?',
       error,
     );
-  return new TransientError(`${url.host} cannot be reached: ${errorMessage(error)}`, undefined, error);
+  // A port that speaks only TLS closes a plain connection without an answer.
+  const mayNeedTls = url.protocol === 'http:' && code === 'ECONNRESET';
+  const note = mayNeedTls ? '; if it speaks TLS, leave out --insecure and http://, which mean plain HTTP' : '';
+  return new TransientError(`${url.host} cannot be reached: ${errorMessage(error)}${note}`, undefined, error);
 }
 
 /** Throws `FarmError` `registry.answer` beyond `max` bytes, or `TransientError` if the body is truncated. */
