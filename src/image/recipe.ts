@@ -105,7 +105,10 @@ const keysSchema = z.strictObject({
   distribution: z.enum(Object.keys(distributions) as [Distribution, ...Distribution[]]).optional(),
   suite: suiteSchema,
   mirror: z
-    .url({ protocol: /^https?$/, error: 'expected the address of a mirror, such as http://deb.debian.org/debian' })
+    .url({
+      protocol: /^https?$/,
+      error: 'expected the address of a mirror, such as http://deb.debian.org/debian; a directory needs a web server',
+    })
     .optional(),
   updates: urlOrNone('a mirror that has the updates, such as http://deb.debian.org/debian'),
   security: urlOrNone('security fixes, such as http://deb.debian.org/debian-security'),

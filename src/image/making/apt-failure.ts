@@ -3,6 +3,8 @@
 import { FarmError } from '../../base/errors.ts';
 
 const seeOffline = '(farm docs images/building#an-offline-mirror)';
+const keyHint =
+  "name a file with its current key in the recipe: key: under repositories:, or keyring: for the distribution's mirror";
 
 /** Returns undefined if mmdebstrap's output matches none. `hasProxy` is true if the server's apt has a proxy. */
 export function aptFailure(lines: readonly string[], suite: string, hasProxy = false): FarmError | undefined {
@@ -24,7 +26,10 @@ export function aptFailure(lines: readonly string[], suite: string, hasProxy = f
     return new FarmError(
       'program.failed',
       [`apt cannot verify the repository ${unsigned}`, ...reasons].join(': '),
-      "name a file with its current key in the recipe: key: under repositories:, or keyring: for the distribution's mirror",
+      reasons.length === 0
+        ? 'if its directory in dists/ has neither InRelease nor Release.gpg, copy them too, or sign the repository; ' +
+            `otherwise ${keyHint}`
+        : keyHint,
     );
   }
   const allAbsent = found(/^E: The repository '(.*)' does not have a Release file/);
@@ -38,15 +43,29 @@ export function aptFailure(lines: readonly string[], suite: string, hasProxy = f
     return new FarmError('program.failed', `apt finds no repository ${absent}`, hint);
   }
   if (unfetched === undefined) return validityFailure(lines);
+  const answered = reachedMirrorHint(unfetched);
   const proxy = hasProxy
     ? `the build uses the proxy of this server's apt; to reach a host without it, add Acquire::http::Proxy::HOST "DIRECT"; to /etc/apt/apt.conf`
     : 'behind a proxy set Acquire::http::Proxy in /etc/apt/apt.conf, or http_proxy';
   const urls = found(/^E: Failed to fetch (\S+)/);
   const isOnlyOptional = urls.every((url) => optionalArchiveHint(url, suite) !== undefined);
   const hint = isOnlyOptional
-    ? `${optionalArchiveHint(urls.join('\n'), suite)}; or, ${proxy}`
-    : `a build needs the internet or a mirror: try apt-get update; ${proxy}; or correct mirror:, suite: or repositories: in the recipe`;
+    ? `${optionalArchiveHint(urls.join('\n'), suite)}; or, ${answered ?? proxy}`
+    : (answered ??
+      `a build needs the internet or a mirror: try apt-get update; ${proxy}; or correct mirror:, suite: or repositories: in the recipe`);
   return new FarmError('program.failed', `apt cannot fetch ${unfetched}`, hint);
+}
+
+/** Returns a hint if the mirror has answered, so that the network is not the cause. */
+function reachedMirrorHint(failure: string): string | undefined {
+  if (/certificate verif/i.test(failure))
+    return (
+      "add the mirror's CA to those of this server (update-ca-certificates), and check the certificate's name and " +
+      'dates; or use http://, since apt checks the signatures either way'
+    );
+  if (/Release(\.gpg)?: /.test(failure) || !/: (404 |Hash Sum mismatch|File has unexpected size)/.test(failure))
+    return undefined;
+  return `the mirror is incomplete, or is being updated: copy it again, with the architectures amd64 and all ${seeOffline}`;
 }
 
 /** Names the keys that replace or omit the archives of updates and security fixes, if `text` mentions one of them. */

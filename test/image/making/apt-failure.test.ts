@@ -35,3 +35,19 @@ it('names the key for security fixes if only their archive on the internet is ou
     /^a build needs the internet or a mirror/,
   );
 });
+
+it.each([
+  ['pool/main/b/bash/bash_5.2_amd64.deb  404  Not Found [IP: 10.0.0.9 80]', /^the mirror is incomplete/],
+  ['dists/trixie/main/binary-amd64/Packages.xz  Hash Sum mismatch', /^the mirror is incomplete/],
+  ['dists/trixie/InRelease  Certificate verification failed: The certificate is NOT trusted.', /^add the mirror's CA/],
+  ['dists/trixie/InRelease  SSL connection failed: error:0A000086:SSL routines::certificate verify failed', /^add the/],
+  ['dists/trixie-updates/main/binary-amd64/Packages  404  Not Found', /updates: none.*the mirror is incomplete/],
+  ['dists/trixie/InRelease  404  Not Found [IP: 10.0.0.9 80]', /correct mirror:/],
+])('blames the network only if the mirror has not answered: %s', (failure, hint) => {
+  expect(aptFailure([`E: Failed to fetch https://mirror.lan/debian/${failure}`], 'trixie')?.hint).toMatch(hint);
+});
+
+it('says that a copy may lack its signatures if apt names no key', () => {
+  const line = "E: The repository 'http://mirror.lan/debian trixie Release' is not signed.";
+  expect(aptFailure([line], 'trixie')?.hint).toContain('neither InRelease nor Release.gpg');
+});
