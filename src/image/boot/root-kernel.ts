@@ -38,6 +38,7 @@ export function chooseKernel(files: RootFiles, wanted: string | undefined, relea
   newestFirst.sort((a, b) => compareVersions(b.release, a.release));
   const chosen = newestFirst.find(({ release }) => wanted === undefined || release === wanted);
   if (chosen !== undefined) return chosen;
+  if (kernels.length === 0) refuseModulesAlone(files);
   const bare = kernels.filter(({ modules }) => modules === undefined).map(({ release }) => release);
   const others = newestFirst.map(({ release }) => release);
   const hint =
@@ -48,6 +49,18 @@ export function chooseKernel(files: RootFiles, wanted: string | undefined, relea
     'image.kernel',
     `the root has no kernel${wanted === undefined ? '' : ` ${wanted}`} with modules in /lib/modules${bare.length === 0 ? '' : `; these kernels have no modules: ${bare.join(', ')}`}`,
     hint,
+  );
+}
+
+/** `--kernel-from` refuses a root that has the same modules, so it is not the first remedy here. */
+function refuseModulesAlone(files: RootFiles): void {
+  const pattern = /^(?:usr\/)?lib\/modules\/([^/]+)\/modules\.dep$/;
+  const [release] = [...files].flatMap(([path]) => pattern.exec(path)?.[1] ?? []);
+  if (release === undefined) return;
+  throw new FarmError(
+    'image.kernel',
+    `the root has the modules of ${release}, but no kernel in /boot`,
+    `copy that kernel to /boot/vmlinuz-${release} in the root; or remove /lib/modules/${release} from the root, and use --kernel-from IMAGE`,
   );
 }
 

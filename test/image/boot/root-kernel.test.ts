@@ -66,6 +66,12 @@ describe('the kernel of a root', () => {
     expect(isKernelPath(path)).toBe(true);
   });
 
+  it('is named as missing if the root has only its modules', () => {
+    expect(() => chooseKernel(files('usr/lib/modules/6.1.0-9/modules.dep'), undefined, silent)).toThrow(
+      'the root has the modules of 6.1.0-9, but no kernel in /boot',
+    );
+  });
+
   it('is the highest release that has modules', () => {
     const kernels = ['6.1.0-9', '6.1.0-10', '6.1.0-11'].map((release) => `boot/vmlinuz-${release}`);
     const root = files(...kernels, 'usr/lib/modules/6.1.0-9/modules.dep', 'lib/modules/6.1.0-10/modules.dep');

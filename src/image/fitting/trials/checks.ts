@@ -30,7 +30,9 @@ export function pathOf({ root }: Image, program: traits.RuntimeProgram): string 
 }
 
 export function passwordIsAccepted({ name }: Image, { user }: TrialSetup): Check {
-  const hint = `NSS must ask systemd, and PAM pam_unix, also for users outside /etc/passwd: farm image shell ${name}`;
+  const hint =
+    'NSS must ask systemd, and PAM pam_unix, also for users outside /etc/passwd; a rule such as pam_access may ' +
+    `refuse only the trial's user, ${user.name}: farm image shell ${name}`;
   return { script: passwordScript, args: [user.name, user.password], hint };
 }
 
