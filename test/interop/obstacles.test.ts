@@ -72,7 +72,7 @@ it("a node's notices show as text, only to the administrator, and once in doctor
   expect(await farm.problem(/^n1: sshd refuses \?\[2Jkeys$/)).toMatchObject({ hint: 'repair them', isUrgent: true });
   expect((await farm.sh('farm doctor || true')).match(/sshd refuses/g)).toHaveLength(1);
   const anonymous = await farm.sh('curl -s --noproxy "*" http://10.11.0.1/status');
-  expect(anonymous).toContain('n1: its own files need the attention of an administrator');
+  expect(anonymous).toContain('n1: its own files need attention');
   expect(anonymous).not.toMatch(/sshd refuses|repair them/);
   await storeNotices(farm.directory, 'n1', []);
   await farm.expectNoProblems();

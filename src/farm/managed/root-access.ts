@@ -78,7 +78,7 @@ function farmKeysNotice(obstacle: string): Notice {
     message: `sshd refuses the keys in /${farmKeysPath}, because ${obstacle}`,
     hint:
       `correct that on the node, where sshd must read /${farmKeysSetting}; ` +
-      `meanwhile the keys are also in /${homeKeysPath}`,
+      `until then, the keys are also in /${homeKeysPath}`,
   };
 }
 

@@ -17,8 +17,8 @@ export type Reader = 'administrator' | 'anonymous';
 
 /** A notice can name users and the paths of a node's own files. */
 const anonymousNotice: ObstacleText = {
-  message: 'its own files need the attention of an administrator',
-  hint: 'log in to the web UI, or run on the server, as root: farm doctor',
+  message: 'its own files need attention',
+  hint: 'log in, or run this as root on the server: farm doctor',
 };
 
 export class ServerObstacles {
