@@ -35,12 +35,7 @@ export function conflictsText(summary: ConflictSummary): string {
     table([['NODES', 'PATH', 'ON THE NODE', 'IN THE IMAGE'], ...rows]),
     ...notes,
     others === 0 ? '' : `and ${others} more, on other sets of nodes\n`,
-    table(
-      conflictCommands(
-        summary.nodes,
-        summary.groups.flatMap(({ paths }) => paths),
-      ).map(([purpose, command]) => [`to ${purpose}:`, command]),
-    ),
+    table(conflictCommands(summary).map(([purpose, command]) => [`to ${purpose}:`, command])),
   ]
     .join('')
     .replace(/^(?=.)/gm, '  ');

@@ -33,6 +33,22 @@ Conflicts, where a node's own version hides an update:
 `);
 });
 
+const waiting: Conflict = { path: '/etc/passwd', node: 'waiting', image: 'changed' };
+
+it('offers a restart and an undo only for the nodes on which a revert waits', () => {
+  const text = textOf(new Map([...room, ['n4', [waiting]], ['n5', [{ ...waiting, node: 'lapsed' }]]]));
+  expect(text).toMatch(/: +farm power restart n4\n.*: +farm private undo 'n\[4-5\]'\n$/);
+  expect(text).toContain("farm private revert 'n[1-5],login' --conflicts");
+});
+
+it('offers neither a revert nor a keep if everything waits for a restart', () => {
+  expect(conflictFindings(summarize(foldConflicts(new Map([['n1', [waiting]]])), []))[0]?.hint).toBe(
+    'to see the differences: farm private conflicts n1 --diff\n' +
+      'to carry out what waits: farm power restart n1\n' +
+      'to cancel it: farm private undo n1',
+  );
+});
+
 it('says nothing without a conflict', () => {
   expect(textOf(new Map([['n1', []]]))).toBe('');
   expect(conflictFindings(summarize([], []))).toEqual([]);
