@@ -27,6 +27,7 @@ import {
 import { runOnServerOrLocally } from '../../farm/roots/server-lock.ts';
 import { selectNodes } from '../../farm/select-nodes.ts';
 import { lastVersion } from '../../tree/private/read-private.ts';
+import { isDiscardedPath } from '../../tree/updates/restore.ts';
 import { nodeWords } from '../conflicts-text.ts';
 import { findConflicts } from '../farm-conflicts.ts';
 import { type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
@@ -203,6 +204,8 @@ async function endConflicts(
     );
   const request = { paths: paths.length === 0 ? ['/'] : paths, onlyConflicts };
   await changeTrees(context, names, { ...request, action: options.dryRun === true ? 'dry-run' : action }, options);
+  if (action === 'revert' && paths.some(isDiscardedPath))
+    process.stderr.write('note: a revert leaves /.farm-discarded alone; to free its space, delete it on the node\n');
 }
 
 async function changeTrees(

@@ -23,7 +23,9 @@ export function nodeQuotaObstacle(node: string, full: 'bytes' | 'objects', limit
     check: 'quota',
     node,
     message: `its quota of ${amount} is full, so it cannot write to its root`,
-    hint: `delete files on the node (farm private diff ${node} lists them), or raise ${raise}`,
+    hint:
+      `delete files on the node; farm private diff ${node} lists them. Those in /.farm-discarded count too, ` +
+      `and neither a revert nor a restart removes them. Or raise ${raise}`,
   };
 }
 

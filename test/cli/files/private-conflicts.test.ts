@@ -124,6 +124,13 @@ it('revert and keep end them without a server, and a second run changes nothing'
   expect(await boot('n2', (tree) => read(tree, '/etc/motd'))).toBe('mine\x1b[2J\n');
 });
 
+it('a revert of /.farm-discarded says why nothing happens', async () => {
+  expect(await farm('revert', 'n3', '/.farm-discarded/')).toMatchObject({
+    stdout: 'n3: nothing to revert\n',
+    stderr: expect.stringMatching(/^note: .*\/\.farm-discarded.*on the node\n$/),
+  });
+});
+
 it('undo cancels a waiting revert, and puts back what one has taken', async () => {
   const { stdout: conflicts } = await farm('conflicts');
   expect((await farm('revert', 'all', '--conflicts')).stderr).toBe(
