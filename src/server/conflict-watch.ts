@@ -6,7 +6,8 @@ import type { Log } from '../base/log.ts';
 import { imagesDirectory } from '../farm/config/directory.ts';
 import { parseRecord, recordPath, type ScanHead } from '../farm/conflicts/record.ts';
 import type { ScanSources } from '../farm/conflicts/scan.ts';
-import { statStamp, treesDirectory } from '../farm/conflicts/stamps.ts';
+import { identityStamp, statStamp, treesDirectory } from '../farm/conflicts/stamps.ts';
+import { nodesWith } from '../farm/explain/doctor-conflicts.ts';
 import { type ConflictSummary, noConflicts } from '../farm/machines/conflict-summary.ts';
 import { CoalescingRunner } from '../farm/published/coalescing-runner.ts';
 import { imagesOf } from '../farm/published/file-owners.ts';
@@ -31,6 +32,8 @@ export class ConflictWatch {
   private head: ScanHead | undefined;
   /** The record's file and the images' current versions at the last poll. */
   private seen: { readonly record: string; readonly versions: string } | undefined;
+  /** The `waitingJournals` at the last poll. */
+  private seenWaiting = '';
   private checksAllTrees = false;
   /** Resolves when the last change of images or overlays is scanned. */
   private changeScanned: Promise<void> = Promise.resolve();
@@ -81,7 +84,10 @@ export class ConflictWatch {
     const before = this.seen;
     this.seen = { record, versions: versions.join() };
     if (record !== '' && record !== before?.record) this.take(parseRecord(await readFile(recordPath(directory)))?.head);
-    if (this.seen.versions !== before?.versions) {
+    const waiting = await this.waitingJournals();
+    const mayHaveBooted = waiting !== '' && waiting !== this.seenWaiting;
+    this.seenWaiting = waiting;
+    if (this.seen.versions !== before?.versions || mayHaveBooted) {
       await this.countTrees();
       this.scanChange(false);
     } else if (performance.now() - this.treesCheckedAt > treeCheckIntervalMs) {
@@ -89,6 +95,15 @@ export class ConflictWatch {
       if (this.head?.trees !== trees || this.head.watched.length > 0 || this.lastError !== undefined)
         this.scans.schedule();
     }
+  }
+
+  /** Changes when a boot carries out a revert, after which the status must not ask for another restart. */
+  private async waitingJournals(): Promise<string> {
+    const trees = treesDirectory(this.live.directory);
+    const stamps = nodesWith(this.summary, ['waiting']).map((node) =>
+      stat(join(trees, node, 'journal')).then(identityStamp, errorMessage),
+    );
+    return (await Promise.all(stamps)).join();
   }
 
   private async countTrees(): Promise<void> {

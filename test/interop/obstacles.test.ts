@@ -36,9 +36,20 @@ it("a node's full quota shows in status and doctor until it has room", async () 
   expect(await fill(farm.nfs, root)).toBe(DQUOT);
   expect(await farm.problem(/^n1: its quota of 256k is full/)).toMatchObject({ check: 'quota', nodes: ['n1'] });
   expect(await farm.sh('farm status')).toMatch(/^n1: its quota .*\n .*farm node set n1 quota=SIZE$/m);
+  expect(await farm.sh('farm status')).toContain('/.farm-discarded');
   expect(await farm.sh('farm doctor || true')).toMatch(/^warn +quota +n1: its quota of 256k is full/m);
   await farm.nfs.remove(root, 'large');
   await farm.expectNoProblems();
+});
+
+it('the status stops asking for a restart as soon as the node has booted', async () => {
+  const { handle: etc = none } = await farm.nfs.lookup(root, 'etc');
+  expect((await farm.nfs.create(etc, 'gshadow', { mode: 0o600 })).status).toBe(OK);
+  await farm.sh('farm private revert n1 /etc/gshadow');
+  expect(await farm.sh('farm status')).toContain('waits for a restart');
+  await farm.nfs.mount(farm.bootPath);
+  // The regular look at running nodes' trees comes only after a minute.
+  await expect.poll(() => farm.sh('farm status'), { timeout: 40_000 }).not.toContain('waits for a restart');
 });
 
 it("a user's full quota names the user only to the administrator", async () => {

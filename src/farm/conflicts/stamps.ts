@@ -11,6 +11,10 @@ export function statStamp({ ino, size, ctimeMs }: Stats): string {
   return `${ino} ${size} ${ctimeMs}`;
 }
 
+export function identityStamp({ ino, birthtimeMs }: Stats): string {
+  return `${ino} ${birthtimeMs}`;
+}
+
 /** An error is a state of the file like any other. The scan reports it. */
 export function fileStamp(path: string, stampOf = statStamp): string {
   try {
@@ -66,7 +70,7 @@ export function journalStamp(trees: string, node: string): string {
 
 /** Changes when the journal is replaced, as by a revert or by the boot of another version, but not with a write. */
 export function journalIdentity(trees: string, node: string): string {
-  return fileStamp(`${trees}/${node}/journal`, ({ ino, birthtimeMs }) => `${ino} ${birthtimeMs}`);
+  return fileStamp(`${trees}/${node}/journal`, identityStamp);
 }
 
 /** Changes with the `journalIdentity` of any tree. */
