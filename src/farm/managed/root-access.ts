@@ -24,6 +24,8 @@ const nodeKeyPaths = [homeKeysPath, `${homeKeysPath}2`, 'etc/ssh/authorized_keys
 /** Version 0.5.0 has moved keys to this file. */
 const unconfirmedPath = `${homeKeysPath}.unconfirmed`;
 const checkedAgain = 'farm looks again when the node boots or farm.yaml changes';
+/** Keys begin alike, and those of security tokens also end alike. Their comments are not shown, since they name people. */
+const shownKeyLength = 20;
 const overlayHint = `farm overlay edit /${homeKeysPath} --node NODE`;
 
 /** `formerLines` has all that the overlays have ever given to this node as root's keys. */
@@ -118,10 +120,10 @@ async function ownKeyNotices(files: NodeFiles, formerLines: ReadonlySet<string>)
   for (const place of nodeKeyPaths.map((path) => files.at(path)).filter((each) => !isUntouched(each))) {
     const given = new Set([...current, ...trimmedLines(await files.baseText(place))]);
     const own = trimmedLines(await files.seenText(place)).filter((line) => !given.has(line));
-    if (own.flatMap(keysIn).some((key) => formerKeys.has(key) && !currentKeys.has(key)))
+    for (const key of new Set(own.flatMap(keysIn).filter((each) => formerKeys.has(each) && !currentKeys.has(each))))
       notices.push({
-        message: `a key that was revoked still opens root, because it is in the node's own /${place.path}`,
-        hint: `delete it there; to keep the key, put it into the overlay: ${overlayHint}`,
+        message: `the revoked key with ${key.slice(-shownKeyLength)} still opens root, because it is in the node's own /${place.path}`,
+        hint: `delete that line; ${checkedAgain}. To keep the key, put it into the overlay: ${overlayHint}`,
       });
     if (own.some((line) => hasOptions(line) && keysIn(line).some((key) => currentKeys.has(key))))
       notices.push({

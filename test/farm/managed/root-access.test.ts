@@ -74,7 +74,7 @@ it.each<readonly [RegExp, Deed]>([
   [/farm_authorized_keys, because the configuration/, (node) => node.replace(config, 'Port 22\n')],
   [/has PermitRootLogin no/, (node) => node.append(config, 'permitrootlogin=No\n')],
   [/AuthorizedKeysFile does not apply to root/, (node) => node.append(config, 'AuthorizedKeysFile /keys/%u\n')],
-  [/revoked still opens root.*authorized_keys2/, (node) => node.append(`${homeFile}2`, keyLine('leaver'))],
+  [/revoked key .* still opens root.*authorized_keys2/, (node) => node.append(`${homeFile}2`, keyLine('leaver'))],
   [/options of a key .* do not limit it/, (node) => node.append(homeFile, `from="10.*" ${keyLine('boss')}`)],
   [/unconfirmed are disabled/, (node) => node.append(`${homeFile}.unconfirmed`, keyLine('who'))],
 ])('doctor warns: %s', async (warning, deed) => {
@@ -82,6 +82,16 @@ it.each<readonly [RegExp, Deed]>([
   await deed(node);
   await node.configure({});
   expect(await node.findings()).toEqual([expect.stringMatching(warning)]);
+});
+
+it('doctor names each revoked key by text that only its line has', async () => {
+  const names = ['the first who has left the firm', 'the second who has left us too'];
+  const node = await booted({ keys: ['boss', ...names] });
+  await node.append(`${homeFile}2`, ['own', ...names].map(keyLine).join(''));
+  await node.configure({});
+  const parts = (await node.findings()).map((finding) => /key with (\S+)/.exec(finding)?.[1] ?? 'no key');
+  const named = parts.map((part) => ['own', ...names].filter((name) => keyLine(name).includes(part)));
+  expect(named).toEqual(names.map((name) => [name]));
 });
 
 it.each([
