@@ -16,6 +16,7 @@ import { firstSharedOwner } from '../farm/config/shared.ts';
 import { Images } from '../farm/images/images.ts';
 import type { FollowedFarm, Published } from '../farm/published/live.ts';
 import { unpackingList } from '../farm/published/packed-list.ts';
+import { withRefusal } from '../farm/roots/end-conflicts.ts';
 import { handleKey } from '../farm/roots/handle-key.ts';
 import { fenceObstacles, openFarmLocks, withLeases } from '../farm/roots/locks.ts';
 import { PrivatePlaces } from '../farm/roots/private-places.ts';
@@ -161,10 +162,13 @@ async function handleRequest(
   question: NfsWorkerRequest,
   { views, places, locks, lockServers }: Running,
 ): Promise<NfsWorkerAnswer> {
-  if (question.kind === 'change') places.refuseIfReplaced(question.request.node);
   if (question.kind === 'wipe') places.refuseIfReplaced(question.node);
   if (question.kind === 'hold') places.refuseIfReplaced();
-  if (question.kind === 'change') return views.changeTree(question.request);
+  if (question.kind === 'change')
+    return withRefusal(() => {
+      places.refuseIfReplaced(question.request.node);
+      return views.changeTree(question.request);
+    });
   if (question.kind === 'wipe') {
     await views.wipe(question.node);
     return undefined;

@@ -156,6 +156,7 @@ describe('a private tree', () => {
       await farm.sh(`mount --bind older lab/${part}`);
       expect(await write(file, 'wrong')).toBe(JUKEBOX);
       await expect(farm.sh('farm private wipe n1 --yes --force')).rejects.toThrow(/could not carry out|is mounted on/);
+      await expect(farm.sh('farm private revert n1 /etc')).rejects.toThrow(/was replaced; see farm status/);
       await followHint(new RegExp(`^${part} was replaced .* lacks `));
       await expect.poll(() => read(file), soon).toBe('later');
       await writeUntilDone(file, 'final');
