@@ -16,6 +16,7 @@ import { rebase, withPath } from './rebase.ts';
 import { reconcile } from './reconcile.ts';
 import { doubtOwners, renumber } from './renumber.ts';
 import type { Root } from './root.ts';
+import { unknownValue } from './rows.ts';
 import { isSillyName } from './silly-renames.ts';
 import { copyOf } from './snapshot.ts';
 
@@ -101,12 +102,16 @@ function* doubtMoved(root: Root): Steps {
   });
 }
 
-/** Makes conflicts of the written files that have several names in the base, since some of those may be new. */
+/** Makes conflicts of the changed files that have several names in the base, since some of those may be new. */
 function doubtLinked({ state, base }: Root): Steps {
   return forEach(state.paths.keys(), (id) => {
     const object = state.objects.get(id);
-    if (typeof object?.content === 'number' && (base.object(id)?.links ?? 1) > 1)
-      state.set({ ...object, origin: unknown });
+    if (object?.kind !== 'file' || (base.object(id)?.links ?? 1) === 1) return;
+    if (typeof object.content === 'number') state.set({ ...object, origin: unknown });
+    else if (object.overrides !== undefined) {
+      const overrides = Object.fromEntries(Object.keys(object.overrides).map((key) => [key, unknownValue]));
+      state.set({ ...object, overrides });
+    }
   });
 }
 

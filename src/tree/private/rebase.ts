@@ -8,7 +8,7 @@ import { lostOrigin, originOf, plainDirectory } from './origins.ts';
 import { PrivateState } from './private-state.ts';
 import { copiedUp } from './reconcile.ts';
 import { baseEntry, isShadowed, type Root } from './root.ts';
-import type { Origin, PrivateObject } from './rows.ts';
+import { type Origin, type PrivateObject, permissionKeys } from './rows.ts';
 import { isSillyName } from './silly-renames.ts';
 
 /**
@@ -138,7 +138,8 @@ class Rebaser {
   *copyObjects(): Steps {
     // Removals first: a removed and a written file may be hard links in the new base.
     yield* forEach(this.from.dropped, (old) => this.applyRemapped(old, (drop) => ({ drop })));
-    yield* forEach(this.from.objects.values(), (object) => {
+    yield* forEach(this.from.objects.values(), (each) => {
+      const object = this.joinedWithLink(each);
       // Of two files that have become hard links, the written one counts.
       if (object.content === 'base' && this.written.has(this.newId(object.id) ?? firstPrivateId)) return;
       const parent = this.newId(object.parent) ?? object.parent;
@@ -149,6 +150,19 @@ class Rebaser {
       });
     });
     yield* forEach(this.from.written.keys(), (old) => this.applyRemapped(old, (written) => ({ written })));
+  }
+
+  /** Two unwritten files that have become hard links keep what the node has set on either, if it is not the base's. */
+  private joinedWithLink(object: PrivateObject): PrivateObject {
+    const id = object.content === 'base' ? this.newId(object.id) : undefined;
+    const other = id === undefined ? undefined : this.to.objects.get(id);
+    if (other?.overrides === undefined) return object;
+    const below = this.base.object(other.id);
+    const isSet = (key: (typeof permissionKeys)[number]) =>
+      other.overrides?.[key] !== undefined && other[key] !== below?.[key];
+    const values = Object.fromEntries(permissionKeys.filter(isSet).map((key) => [key, other[key]]));
+    const earlier = Object.fromEntries(permissionKeys.filter(isSet).map((key) => [key, other.overrides?.[key]]));
+    return { ...object, ...values, overrides: { ...object.overrides, ...earlier } };
   }
 
   *copyNames(): Steps {

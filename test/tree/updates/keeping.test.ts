@@ -159,6 +159,19 @@ it('a moved directory of an earlier image keeps its mode if the image gains its 
   expect((await node.item('/srv')).mode).toBe(0o700);
 });
 
+it.each([1000, 0])(
+  'a file with its own mode is a conflict if the booted version is gone, and a file of uid %i becomes a link',
+  async (uid) => {
+    node = await TestNode.booted({ '/x': 'image', '/y': 'image' });
+    await node.change('/y', { mode: 0o600 });
+    await node.change('/x', { uid });
+    node.stored = [];
+    await node.boot(imageOf({ '/x': 'image', '/y': '= /x' }));
+    expect(node.conflicts().map((line) => line.split(' ')[0])).toEqual(['/x', '/y']);
+    expect(await node.item('/y')).toMatchObject({ mode: 0o600, uid });
+  },
+);
+
 it('a written file takes a stricter mode from the image, but no other', async () => {
   const withMode = (mode: number) => imageOf({ '/app.conf': { text: 'image', mode } });
   node = await TestNode.booted({ '/app.conf': 'image' });
