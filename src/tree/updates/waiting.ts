@@ -29,7 +29,7 @@ function* stampOf(root: Root, { id }: Edit): Steps<string> {
 }
 
 export function* recordOf(root: Root, selection: Selection, { steps }: Plan): Steps<WaitingRecord> {
-  const shown = [];
+  const shown: { readonly path: string; readonly stamp: string }[] = [];
   for (const { edit, contents } of steps.values())
     for (const each of [edit, ...contents]) shown.push({ path: each.path, stamp: yield* stampOf(root, each) });
   return { revert: { selection, shown } };
