@@ -79,7 +79,10 @@ describe('the Debian package', () => {
       ),
     ).toEqual([]);
     expect(lines.filter((line) => !/ 2025-11-21 \d\d:\d\d /.test(line))).toEqual([]);
-    expect(lines.filter((line) => /\.(?:node|bare|so|map|ts)$|node_modules/.test(line))).toEqual([]);
+    // The library for CRIU runs on the nodes, like the deputy, and not on the server.
+    expect(lines.filter((line) => /\.(?:node|bare|so|map|ts)$|node_modules/.test(line))).toEqual([
+      expect.stringMatching(/\/farm-criu\.so$/),
+    ]);
   });
 
   it('puts each kind of file where Debian looks for it', () => {

@@ -99,10 +99,10 @@ it('an sshd that was started before the upgrade follows `ssh_keys` too', async (
   expect(await opening(node, 'root', '/dev/null')).toEqual(['boss', 'own']);
 });
 
-it("doctor warns if sshd refuses farm's file", async () => {
+it("root's keys go on working if sshd refuses farm's file, and doctor warns", async () => {
   const node = await booted();
   await node.change('/etc/ssh', { uid: 1000 });
   await node.boot();
-  expect(await opening(node)).toEqual([]);
+  expect(await opening(node)).toEqual(['boss', 'leaver']);
   expect(await node.findings()).toEqual([expect.stringContaining('/etc/ssh belongs to uid 1000')]);
 });
