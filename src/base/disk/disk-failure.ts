@@ -9,7 +9,7 @@ export interface DiskFailure {
   readonly kind: FailureKind;
   /** A read has failed, which a later write that succeeds does not disprove. */
   readonly isOfRead: boolean;
-  /** By `performance.now`. */
+  /** A time of `performance.now`. */
   readonly atMs: number;
 }
 

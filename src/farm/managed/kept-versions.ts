@@ -8,7 +8,7 @@ import type { Draft } from '../../tree/updates/draft.ts';
 const discarded = '.farm-discarded';
 export const listName = 'corrected-by-farm';
 
-/** What the node had at a path; `seen` is undefined if it had deleted that. */
+/** The node's version of a path; `seen` is undefined if it had deleted that. */
 interface EarlierState {
   readonly path: string;
   readonly seen: Pick<Attributes, 'kind' | 'mode' | 'uid' | 'gid'> | undefined;

@@ -1,5 +1,6 @@
 // Completes a tree of format 1, which has neither origins nor overrides, from the stored versions of its image.
-// It changes no file, owner or mode. Where the versions leave a doubt, it records an unknown origin, which is a conflict.
+// The conversion changes no file, owner or mode. Where the versions leave a doubt, it records an unknown origin, which is
+// a conflict.
 import { forEach, type Steps } from '../../base/steps.ts';
 import { type Base, basePath, firstOverlayId, firstPrivateId, resolveBasePath } from '../base.ts';
 import { absent, baseDigest, type Digest, isDirectoryDigest, unknown, unknownDirectory } from '../digest.ts';

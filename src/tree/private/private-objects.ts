@@ -41,7 +41,7 @@ class OtherObjects {
   /** A number is a row of `copies`. */
   private readonly byId = new NumberMap<PrivateObject | number>();
   private readonly copies = new RowTable(copyColumns);
-  /** By row. */
+  /** The index is that of the row. */
   private readonly origins: PrivateObject['origin'][] = [];
 
   get size(): number {

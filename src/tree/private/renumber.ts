@@ -53,7 +53,7 @@ export function* renumber(before: Root, after: Root): Steps<boolean> {
 function lastNames({ state }: Root, key: IdKey, accounts: Accounts): ReadonlyMap<number, string> {
   const former = (state.start?.former ?? []).filter(([each, name]) => each === key && !accounts.has(name));
   const names = new Map(former.map(([, name, id]) => [id, name]));
-  // Of several names for one id, the first counts.
+  // The first name counts if an id has several.
   for (const [name, id] of [...accounts].reverse()) names.set(id, name);
   return names;
 }

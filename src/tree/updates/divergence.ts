@@ -23,7 +23,7 @@ import { isVolatile } from './volatile.ts';
 /** A path that the base has changed after the node did. */
 export interface Divergence {
   readonly edit: Edit;
-  /** What the node did. */
+  /** The node's change. */
   readonly node: 'changed' | 'added' | 'removed' | 'owner' | 'mode';
   readonly image: 'changed' | 'added' | 'removed';
   /** What the base has now. */

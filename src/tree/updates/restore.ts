@@ -54,7 +54,7 @@ export interface Restored {
   readonly keptIn: string | undefined;
 }
 
-/** What a node had at a path, as far as it is needed to put that back. */
+/** A node's state at a path, as far as it is needed to put that back. */
 export interface Taken {
   readonly path: string;
   /** `permissions` stands for an object that is still there, and `directory` for an empty one that is gone. */

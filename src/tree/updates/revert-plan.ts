@@ -13,7 +13,7 @@ import { changedPackages, isAccountFile, type Packages } from './packages.ts';
 import { type Difference, isLoginFile, isWithin, References } from './references.ts';
 import { type Fate, isChange, isDiscardedPath } from './restore.ts';
 
-/** What the administrator has asked for. It holds for any version of the image. */
+/** The administrator's request. It holds for any version of the image. */
 export interface Selection {
   /** Each stands for all changes at or below it, and a package database for its packages too. */
   readonly paths: readonly string[];

@@ -43,7 +43,7 @@ export interface Reverted {
   readonly doubted?: readonly string[];
   /** True if nothing changes before the node's next boot. */
   readonly waiting?: boolean;
-  /** What an undo has taken off the node's next boot. */
+  /** The action that an undo has taken off the node's next boot. */
   readonly cancelled?: 'revert' | 'undo';
 }
 

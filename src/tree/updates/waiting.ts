@@ -35,7 +35,7 @@ export function* recordOf(root: Root, selection: Selection, { steps }: Plan): St
   return { revert: { selection, shown } };
 }
 
-/** What a boot of `root` does with a record. */
+/** The outcome of a record at a boot of `root`. */
 export interface Outlook {
   readonly action: 'revert' | 'undo';
   /** The paths that change. */
