@@ -12,6 +12,9 @@ fi
 node() { chroot "$root" /usr/bin/env -i /usr/bin/node "$@"; }
 case $(node --version) in
   v?.* | v1?.* | v20.?.* | v20.1[0-5].*) echo 'its Node.js is older than 20.16' >&2 && exit 1 ;;
+  v20.*) ;;
+  # Node.js 24 aborts when a worker thread of a program from a snapshot loads node:crypto, as those of the agent do.
+  *) echo 'the snapshot is known to work only with Node.js 20' >&2 && exit 1 ;;
 esac
 node --snapshot-blob /tmp/snapshot --build-snapshot-config /tmp/config.json
 node --snapshot-blob /tmp/snapshot farm-agent.mjs --version
