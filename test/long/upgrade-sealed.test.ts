@@ -102,6 +102,8 @@ describe('an upgrade of a sealed school', { timeout: 1_800_000 }, () => {
     await agentsHave('0.3.0');
     await asAnn('mkdir sums; echo 1+1 >sums/sheet; touch count; setsid -f perl /opt/count.pl >/tmp/said 2>&1');
     expect(await farmOn(room.one, 'user hand-out ann 8a sums')).toContain('2 of 2 pupils');
+    // A released agent sends even a locked guest home if its trips are slow, as they are on a busy host.
+    await pcs.n2.run('mosctl stay');
     await pcs.n1.run('until P=$(pgrep -u ann perl); do sleep 1; done; echo 1 >/hpc/jobs/$P/lock; migrate $P 2');
     await countsAway(room.one);
     await farmOn(room.one, 'standby sync');
