@@ -103,7 +103,10 @@ async function discover(
       .slice(added.length - count);
     // `unknown` is newest first; reverse it to get power-on order.
     for (const { mac: nic } of [...found].reverse()) {
-      const edited = await addNodes(directory, newNodes([nic], options));
+      // A node that has booted meanwhile has freed its placeholder. Printing that again would look like a conflict.
+      const avoided = new Set(added.map(({ address }) => address));
+      const machines = newNodes([nic], options).map((machine) => ({ ...machine, avoided }));
+      const edited = await addNodes(directory, machines);
       printAdded(directory, edited);
       added.push(...edited.added);
     }

@@ -94,7 +94,7 @@ function entryOf(machine: NewNode, taken: NodeAllocator): NodeEntry {
   return {
     name: machine.name ?? taken.nextFreeName(id),
     id,
-    address: machine.address ?? taken.nextFreeAddress(machine.network),
+    address: machine.address ?? taken.nextFreeAddress(machine.network, machine.avoided),
     profile,
     tags,
     ...identityFromMacs(macsOf(machine)),

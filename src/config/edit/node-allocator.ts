@@ -29,6 +29,8 @@ export interface NewNode extends NodeIdentity {
   readonly importedSettings?: readonly ImportedSetting[] | undefined;
   /** The network to allocate from. Defaults to the first with a free address. */
   readonly network?: string | undefined;
+  /** Addresses that are allocated only if the network has no other free one. */
+  readonly avoided?: ReadonlySet<Ipv4> | undefined;
 }
 
 /** Detects files left by a removed node, which another machine must not inherit by accident. */
@@ -139,12 +141,12 @@ export class NodeAllocator {
   }
 
   /** Returns the first free address in the `range` of a network. */
-  nextFreeAddress(networkName: string | undefined): Ipv4 {
+  nextFreeAddress(networkName: string | undefined, avoided?: ReadonlySet<Ipv4>): Ipv4 {
     const networks = this.farm.networks.filter(
       ({ name, range }) => range !== undefined && (networkName === undefined || name === networkName),
     );
     for (const network of networks) {
-      const address = this.nextFreeIn(network);
+      const address = this.nextFreeIn(network, avoided);
       if (address !== undefined) return address;
     }
     if (networks.length === 0) {
@@ -159,18 +161,21 @@ export class NodeAllocator {
     throw new FarmError('node.full', `no address is free in ${ranges}`, 'widen `range` in farm.yaml');
   }
 
-  private nextFreeIn(network: Network): Ipv4 | undefined {
+  private nextFreeIn(network: Network, avoided?: ReadonlySet<Ipv4>): Ipv4 | undefined {
     const { range } = network;
     if (range === undefined) return undefined;
     const last = ipv4Number(range.last);
+    let firstFree: Ipv4 | undefined;
     for (let number = this.lastAddress.get(network) ?? ipv4Number(range.first); number <= last; number++) {
-      this.lastAddress.set(network, number);
+      if (firstFree === undefined) this.lastAddress.set(network, number);
       if (looksReserved(network.subnet, number)) continue;
       const address = ipv4FromNumber(number);
       if (this.holders.has(`ip ${address}`) || nodeAddressProblem(network, address) !== undefined) continue;
-      if (!this.skips([address], 'an address', `ip ${ipv4FromNumber(number + 1)}`)) return address;
+      if (this.skips([address], 'an address', `ip ${ipv4FromNumber(number + 1)}`)) continue;
+      if (avoided?.has(address) !== true) return address;
+      firstFree ??= address;
     }
-    return undefined;
+    return firstFree;
   }
 
   /** Returns true if another machine has one of `addresses`. A gap before the claim `next` was explained when it arose. */

@@ -316,6 +316,20 @@ describe('farm add-node', () => {
     expect(readFileSync(join(directory, 'farm.yaml'), 'utf8')).toBe(before);
   });
 
+  it('allocates an avoided address only to another machine, or when no other is free', async () => {
+    const directory = mkdtempSync(join(tmpdir(), 'farm-test-'));
+    const range = '10.11.0.10-10.11.0.13';
+    initFarm(directory, { name: 'lab', interface: 'eth1', address: '10.11.0.1/24', range }, []);
+    const avoided = new Set(['10.11.0.10', '10.11.0.11'].map(ipv4));
+    const { added } = await addNodes(directory, [
+      { mac: mac('52:54:00:00:00:01'), avoided },
+      { mac: mac('52:54:00:00:00:02') },
+      { mac: mac('52:54:00:00:00:03'), avoided },
+      { mac: mac('52:54:00:00:00:04'), avoided },
+    ]);
+    expect(added.map(({ address }) => address)).toEqual(['10.11.0.12', '10.11.0.10', '10.11.0.13', '10.11.0.11']);
+  });
+
   it('refuses a machine if no address is free', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'farm-test-'));
     initFarm(
