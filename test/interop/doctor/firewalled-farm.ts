@@ -35,7 +35,8 @@ export class FirewalledFarm extends SealedFarm {
     await this.expectUnreachable(serverAddress);
     await sh(closed.filter((each) => !each.includes('farm-')).join('; '));
     const rest = await this.commandsFor(new RegExp(`^${firewall} blocks the traffic through the tunnels$`));
-    // firewalld has opened HTTP for a whole zone, which also has the tunnels. So this tries the port of NFS.
+    // firewalld has opened HTTP for a whole zone, which also has the tunnels.
+    if (firewall !== 'firewalld') await this.expectUnreachable(tunnelAddress);
     await this.expectUnreachable(`${tunnelAddress}:2049`);
     await sh(rest.join('; '));
     await this.expectOpen();
