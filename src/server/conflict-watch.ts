@@ -117,7 +117,7 @@ export class ConflictWatch {
     if (signal.aborted || this.live.isRejected || (this.treeCount === 0 && this.head === undefined)) return;
     const rescan = this.checksAllTrees ? 'written' : 'watched';
     this.checksAllTrees = false;
-    this.take(await runInWorker('scanForConflicts', { ...this.sources, rescan }, signal));
+    this.take(await runInWorker('scanForConflicts', { ...this.sources, rescan, serverPid: process.pid }, signal));
     this.lastError = undefined;
   }
 

@@ -11,6 +11,11 @@ export interface ScanOptions {
   readonly rescan?: Rescan;
   /** Other nodes are not scanned, and the result says nothing reliable about them. */
   readonly only?: readonly string[];
+  /**
+   * The server that started this process. A scan that outlives it writes no record, since somebody may be moving or
+   * restoring the farm by then.
+   */
+  readonly serverPid?: number;
 }
 
 export type ScanRequest = ScanSources & ScanOptions;
@@ -21,7 +26,8 @@ const noScan: Scan = {
 };
 
 /** Blocks while it scans. Throws `FarmError` if farm.yaml is invalid. */
-export async function currentConflicts({ rescan = 'watched', only, ...sources }: ScanRequest): Promise<Scan> {
+export async function currentConflicts(request: ScanRequest): Promise<Scan> {
+  const { rescan = 'watched', only, serverPid, ...sources } = request;
   const { directory, builtinOverlays } = sources;
   const startedAt = Date.now();
   const top = treesDirectory(directory);
@@ -45,6 +51,7 @@ export async function currentConflicts({ rescan = 'watched', only, ...sources }:
     only: only && new Set(only),
   });
   const head = { startedAt, ...stamps, watched, summary };
-  if (isComplete) writeRecord(directory, head, details);
+  const isOrphan = serverPid !== undefined && serverPid !== process.ppid;
+  if (isComplete && !isOrphan) writeRecord(directory, head, details);
   return { head, details: () => details };
 }

@@ -76,6 +76,16 @@ afterEach(() => {
   rmSync(directory, { recursive: true });
 });
 
+it('writes the record for a running server, but not after that server was killed', async () => {
+  await publish('second\n');
+  const recorded = readFileSync(recordPath(directory), 'utf8');
+  const formerParent = process.ppid + 1;
+  expect((await scan({ serverPid: formerParent })).inConflict).toBe('n[1-2]');
+  expect(readFileSync(recordPath(directory), 'utf8')).toBe(recorded);
+  await scan({ serverPid: process.ppid });
+  expect(await scan()).toEqual({ opened: [], inConflict: 'n[1-2]' });
+});
+
 it('opens no tree after an edit that changes no base, and keeps the conflicts', async () => {
   await publish('second\n');
   expect(await scan()).toEqual({ opened: ['n1', 'n2'], inConflict: 'n[1-2]' });
