@@ -37,7 +37,7 @@ describe.each([
 
   beforeAll(async () => {
     rmSync(directory, { recursive: true, force: true });
-    mkdirSync(directory);
+    mkdirSync(directory, { recursive: true });
     await switches.open();
     switches.addTap('pc', 'pcs');
     const deb = buildPackage(directory, { withNode: node === ownNode });
