@@ -103,6 +103,27 @@ describe('with small peers', { timeout: longMs }, () => {
     return lender;
   }
 
+  // Under a real shortage, such a wait never ends: only that thread's writes could free memory.
+  it('the thread that writes to a mirror never waits for memory, even after the mirror was idle', async () => {
+    const tracing = '/sys/kernel/tracing';
+    const event = `${tracing}/events/kmem/kmalloc`;
+    await n1('sleep 20'); // by default, md frees the counters of an idle bitmap within 15 s
+    await n1(`mountpoint -q ${tracing} || mount -t tracefs none ${tracing}`);
+    await n1(`echo 0 >${tracing}/options/overwrite; echo 'comm ~ "dmcrypt_write*"' >${event}/filter`);
+    await n1(`echo 1 >${event}/enable`);
+    await checker.fill(30);
+    expect(await checker.swapOut()).toBeGreaterThan(25);
+    await n1(`echo 0 >${event}/enable`);
+    const callerAndFlags = String.raw`s/.*call_site=\([a-z_]*\).* gfp_flags=\([^ ]*\).*/\1 \2/p`;
+    const allocations = await n1(`sed -n '${callerAndFlags}' ${tracing}/trace | sort -u`);
+    expect(allocations).toContain('mempool_');
+    const mayWait = /GFP_NOIO|GFP_NOFS|GFP_KERNEL|__GFP_DIRECT_RECLAIM/;
+    expect(allocations.split('\n').filter((line) => mayWait.test(line) && !line.includes('__GFP_MEMALLOC'))).toEqual(
+      [],
+    );
+    expect(await checker.check()).toBe(checkedOutput);
+  });
+
   it.each(['mosrun -L', 'mosrun -L --self-contained'])('swapped pages migrate with %s', async (launcher) => {
     await checker.fill(30, launcher);
     expect(await checker.swapOut()).toBeGreaterThan(25);
