@@ -138,10 +138,10 @@ describe.each([1, 2])('in boot %i', (boot) => {
     expect(await type(server, 'farm doctor')).toContain(router);
   });
 
-  test('each PC has its own root, and sees the other in the cluster', async () => {
-    const said = await type(server, `farm ssh all -- 'echo ${boot} >>/root/boots; hostname; xargs </root/boots'`);
-    for (const pc of pcs)
-      expect(said).toMatch(new RegExp(`^${pc}: ${pc}\n(.*\n)*${pc}: ${boot === 1 ? '1' : '1 2'}$`, 'm'));
+  test('each PC has its own root, which has forgotten earlier boots, and sees the other in the cluster', async () => {
+    await type(server, `farm ssh all -- 'echo $(hostname) ${boot} >>/root/boots'`);
+    const said = await type(server, 'farm ssh all -- cat /root/boots');
+    expect(said.trim().split('\n').sort()).toEqual(pcs.map((pc) => `${pc}: ${pc} ${boot}`));
     const members = async () => (await status()).nodes.map(({ agent }) => agent?.counts.alive);
     await expect.poll(members, patiently).toEqual([1, 1]);
   });
