@@ -14,7 +14,7 @@ scripts/test.mjs:node22: { load: alone, estimated: 3 }
 scripts/test.mjs:node24: { load: alone, estimated: 3 }
 scripts/test.mjs:node26: { load: alone, estimated: 3 }
 scripts/test-deb.mjs: { load: single, measured: 5.3 }
-test/interop/deputy/differential.test.ts:deep: { load: multi, estimated: 10 }
+test/interop/deputy/differential.test.ts:deep: { load: multi, measured: 5.3 }
 test/interop/agent/node-versions.test.ts: { load: single, measured: 3.1 }
 test/interop/deputy/deputy-budgets.test.ts: { load: alone, estimated: 2 }
 test/interop/features/school/school-model.test.ts: { load: single, measured: 9.3 }
@@ -25,7 +25,7 @@ test/long/batch-reboot.test.ts: { load: light, estimated: 3, shares: batch-roots
 test/long/batch-recipes.test.ts: { load: single, measured: 3.5 }
 test/long/batch-server.test.ts: { load: single, measured: 4.1, shares: batch-images }
 test/long/batch.test.ts: { load: light, measured: 9.5, shares: batch-roots }
-test/long/bench-smokes.test.ts: { load: multi, estimated: 10 }
+test/long/bench-smokes.test.ts: { load: multi, measured: 9.4 }
 test/long/builds.test.ts: { load: single, measured: 10.8 }
 test/long/classroom.test.ts: { load: multi, estimated: 25, shares: classroom }
 test/long/clock-outage.test.ts: { load: light, measured: 5.7 }
@@ -41,19 +41,19 @@ test/long/failover.test.ts: { load: alone, measured: 70, shares: cluster-debian 
 test/long/fallback.test.ts: { load: single, measured: 10.8 }
 test/long/firewalls.test.ts: { load: light, measured: 0.8, shares: sealed-debian }
 test/long/graphics.test.ts: { load: single, measured: 8.4 }
-test/long/guests.test.ts: { load: multi, measured: 20, shares: classroom }
+test/long/guests.test.ts: { load: multi, measured: 30.6, shares: classroom }
 test/long/image-software.test.ts: { load: single, measured: 10.3 }
 test/long/import-table.test.ts: { load: single, measured: 2.2 }
-test/long/killed-server.test.ts: { load: multi, estimated: 10 }
+test/long/killed-server.test.ts: { load: multi, measured: 23.7 }
 test/long/lacp.test.ts: { load: single, measured: 4.4 }
 test/long/ldap.test.ts: { load: single, measured: 3.5 }
-test/long/memory.test.ts: { load: multi, estimated: 25 }
+test/long/memory.test.ts: { load: multi, measured: 31 }
 test/long/mfs.test.ts: { load: multi, measured: 3.1, shares: saved-nodes }
 test/long/minimal.test.ts: { load: single, measured: 1.2 }
 test/long/mirror-cable.test.ts: { load: single, measured: 4, shares: cluster-debian }
 test/long/mixed-cpus.test.ts: { load: multi, estimated: 12 }
 test/long/move-faults.test.ts: { load: multi, measured: 18, shares: small-saved-nodes }
-test/long/netboot-nfsd.test.ts: { load: multi, measured: 10, shares: nfsd-debian }
+test/long/netboot-nfsd.test.ts: { load: multi, measured: 6.8, shares: nfsd-debian }
 test/long/newer-kernel.test.ts: { load: multi, measured: 10.3 }
 test/long/next-debian.test.ts: { load: multi, measured: 5.5 }
 test/long/nfsd.test.ts: { load: single, measured: 11.1, shares: nfsd-debian }
@@ -67,17 +67,17 @@ test/long/other-roots.test.ts: { load: multi, estimated: 20 }
 test/long/own-system.test.ts: { load: light, measured: 10.7 }
 test/long/page.test.ts: { load: multi, measured: 2.7, shares: saved-nodes }
 test/long/power-cuts.test.ts: { load: alone, measured: 8 }
-test/long/quick-start.test.ts: { load: single, measured: 64 }
+test/long/quick-start.test.ts: { load: single, measured: 38 }
 test/long/rack.test.ts: { load: multi, measured: 18 }
-test/long/real-pcs.test.ts: { load: single, measured: 49 }
+test/long/real-pcs.test.ts: { load: single, measured: 20.9 }
 test/long/router-loaders.test.ts: { load: single, measured: 1.5 }
 test/long/sealed-server.test.ts: { load: multi, measured: 3.6, shares: sealed-debian }
 test/long/shared.test.ts: { load: single, measured: 4.8 }
 test/long/start.test.ts: { load: multi, measured: 3.1 }
 test/long/together.test.ts: { load: alone, measured: 8 }
-test/long/torture.test.ts: { load: multi, measured: 63, shares: small-saved-nodes }
-test/long/unattended.test.ts: { load: multi, measured: 22 }
-test/long/unplugged-pc.test.ts: { load: light, estimated: 2 }
+test/long/torture.test.ts: { load: multi, measured: 24.8, shares: small-saved-nodes }
+test/long/unattended.test.ts: { load: multi, measured: 19.5 }
+test/long/unplugged-pc.test.ts: { load: light, measured: 2.9 }
 test/long/upgrade-open-files.test.ts: { load: multi, estimated: 8, shares: release-0.4.0 }
 test/long/upgrade-package.test.ts: { load: single, estimated: 3, shares: release-0.4.0 }
 test/long/upgrade-previous.test.ts: { load: multi, estimated: 12 }
@@ -86,7 +86,7 @@ test/long/upgrade.test.ts: { load: multi, measured: 17 }
 test/long/weekly-rebuild.test.ts: { load: single, measured: 1.2 }
 test/long/which-way.test.ts: { load: alone, estimated: 12 }
 test/long/whole-medium.test.ts: { load: multi, measured: 1.2 }
-test/long/year.test.ts: { load: multi, measured: 32, shares: batch-images }
+test/long/year.test.ts: { load: multi, measured: 15.2, shares: batch-images }
 test/machines/devices.test.ts: { load: single, measured: 2.1 }
 test/machines/farm.test.ts: { load: multi, measured: 1.5, shares: saved-nodes }
 test/machines/image.test.ts: { load: single, measured: 4.6 }
