@@ -126,7 +126,9 @@ test('a new image rolls through the cluster without killing a job', async () => 
   await expect.poll(() => onServer('squeue -h -o %T'), patiently).toBe('RUNNING');
   await type(`farm image exec compute --stage -- sh -c 'echo ${mark} > /etc/mark'`);
   await onServer('farm rollout start compute --detach');
-  await expect.poll(() => on('n2', 'cat /etc/mark'), patiently).toBe(mark);
+  // The server is asked, since a login would make n2 count as in use.
+  await expect.poll(() => onServer('farm rollout status compute'), patiently).toContain('n2: passed');
+  expect(await on('n2', 'cat /etc/mark')).toBe(mark);
   expect(await onServer('farm status')).toContain('n1: waiting (a Slurm job runs there');
   put('shared/home/ann/enough', '');
   await expect.poll(() => onServer('farm rollout status compute'), patiently).toContain('is done');

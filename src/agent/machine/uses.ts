@@ -15,9 +15,12 @@ const keyboardMs = 2 * 60_000;
 /** A kiosk or an automatic guest is always logged in, so only recent input shows a person. */
 const automaticSessionMs = 30 * 60_000;
 
-/** The daemons that outlive a session without doing any work. The kernel cuts names to 15 characters. */
+/**
+ * The daemons that outlive a session without doing any work. The kernel cuts names to 15 characters. Podman keeps a user's
+ * namespaces open with catatonit or, if that is not installed, with a process of its own.
+ */
 const sessionDaemons =
-  /^(systemd|\(sd-pam\)|dbus-(daemon|launch|broker.*)|(ssh|gpg)-agent|gcr-ssh-agent|dirmngr|keyboxd|scdaemon|gnome-keyring-d|dconf-service|xfconfd|gvfs.*|at-spi.*|xdg-(desktop|document|permission).*|pipewire.*|wireplumber|pulseaudio|mpris-proxy|obexd|fusermount3|catatonit)$/;
+  /^(systemd|\(sd-pam\)|dbus-(daemon|launch|broker.*)|(ssh|gpg)-agent|gcr-ssh-agent|dirmngr|keyboxd|scdaemon|gnome-keyring-d|dconf-service|xfconfd|gvfs.*|at-spi.*|xdg-(desktop|document|permission).*|pipewire.*|wireplumber|pulseaudio|mpris-proxy|obexd|fusermount3|catatonit|podman pause)$/;
 /** The processes of a console at which nobody has started anything. */
 const promptPrograms = /^(login|bash|sh|dash|ash|zsh)$/;
 /** Debian's name for sshd's service, and that of other distributions. */

@@ -55,6 +55,13 @@ describe.skipIf(process.getuid?.() !== 0)('the uses of a machine', () => {
     expect(uses()).toEqual(['left-running']);
   });
 
+  test.each(['catatonit', 'podman pause'])("a user's container counts, but not Podman's lasting %s", (name) => {
+    addProcess(2, 1001, name);
+    expect(uses()).toEqual([]);
+    addProcess(3, 1001, 'conmon');
+    expect(uses()).toEqual(['left-running']);
+  });
+
   test('a program that a user has left running under sudo counts, unlike what a login screen leaves', () => {
     addProcess(2, 0, 'rsync');
     addSession(110, { kind: 'greeter', state: 'closing', pids: [2] });
