@@ -79,7 +79,8 @@ export function checkpointsWork(nodes: () => ThreeNodes): void {
         expect(await n1('seq $(wc -l < /run/count) | cmp - /run/count && flock -n /run/counting echo same')).toBe(
           'same',
         );
-        expect(jobs()).toMatchObject({ jobs: [], left: [] });
+        // The home node removes the checkpoints in the background, after it has passed on the exit status.
+        await expect.poll(jobs, { timeout: 60_000, interval: 1000 }).toMatchObject({ jobs: [], left: [] });
       },
       1200_000,
     );
