@@ -133,8 +133,8 @@ async function survive({ moves, make }: Cut): Promise<string> {
   const { active, passive } = room.roles();
   const beganAt = performance.now();
   await until('the server answers', () => turnsSince(beganAt).length > 0);
-  // The control: the same writes on the undisturbed server. It is repeated, since a host's speed drifts.
-  const controlSeconds = moves ? await secondsTaken(writesGoOn) : 0;
+  // The control must need the CPU, as a new server does; the writers mostly sleep. A host's speed drifts, so it is repeated.
+  const controlSeconds = moves ? await secondsTaken(() => active.ssh('farm --version')) : 0;
   await delay(3000 * random());
   const cutAt = performance.now();
   await Promise.all([make(active, passive), moves && passive.prints(/serve\.ready/)]);
