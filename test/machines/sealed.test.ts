@@ -70,8 +70,11 @@ afterAll(async () => {
 describe('a sealed farm', () => {
   it('boots with no failed unit, and says which node is attested', async () => {
     expect(farm(directory, 'status')).toContain('Sealed. Attested by a TPM: n1. No TPM: n2.');
-    for (const name of ['n1', 'n2'])
+    for (const name of ['n1', 'n2']) {
       expect(await onConsole(lab, name, 'systemctl is-system-running --wait')).toBe('running');
+      // A node tries a failed mount again, which would hide a first failure.
+      expect(readFileSync(lab.consoleLog(name), 'utf8')).not.toContain('Failed to mount');
+    }
     expect(await onConsole(lab, 'n1', 'findmnt -nro SOURCE /')).toMatch(`${tunnelAddress}:/debian-13/`);
     expect(readFileSync(lab.consoleLog('n1'), 'utf8')).not.toContain('no boot pack');
   });
