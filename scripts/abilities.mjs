@@ -36,6 +36,14 @@ const abilities = {
     what: '/dev/net/tun',
     probe: succeeds('test -c /dev/net/tun; true <>/dev/net/tun'),
   },
+  seteuid: {
+    what: "root, and a Node.js that can change its effective user, which Debian 13's cannot",
+    probe: () => spawnSync(process.execPath, ['--eval', 'process.seteuid(70000)']).status === 0,
+  },
+  git: {
+    what: 'git, and a checkout that is a git repository',
+    probe: succeeds('git rev-parse HEAD'),
+  },
   nic: {
     what: 'an IPv4 address on another interface than loopback',
     probe: () =>

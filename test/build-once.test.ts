@@ -31,8 +31,8 @@ function provide(name: string, source?: string, script = 'true'): Promise<unknow
 const built = (): string => readFileSync(join(top, 'built'), 'utf8');
 
 test('a second process waits for the build of the first', async () => {
-  // /proc/locks marks a waiting process with an arrow.
-  const isAwaited = 'grep -q -- "-> FLOCK.*:$(stat -c %i .farm/builds/image.lock) " /proc/locks';
+  // The waiting flock(1) has the lock file as descriptor 3. In a container, /proc/locks would not show it.
+  const isAwaited = 'readlink /proc/[0-9]*/fd/3 | grep -qxF "$(pwd -P)/.farm/builds/image.lock"';
   const first = provide('first', 'a', `timeout 15 sh -c 'until ${isAwaited}; do sleep 0.05; done'`);
   await expect.poll(() => existsSync(join(top, 'built'))).toBe(true);
   await Promise.all([first, provide('second', 'a')]);

@@ -8,6 +8,7 @@ import { readCosts, saveTimes } from '../scripts/release/costs.ts';
 import { type Check, findChecks } from '../scripts/release/plan.ts';
 import { type Cost, expectedMinutes, type Load, nextToStart } from '../scripts/release/schedule.ts';
 import { shardOf } from '../scripts/release/shards.ts';
+import { needs } from './support/needs.ts';
 
 const project = join(import.meta.dirname, '..');
 const checks = findChecks(project);
@@ -99,7 +100,10 @@ test('more shards than rows are refused', () => {
   expect(() => shardOf(checks, '1/9999')).toThrow(/Use at most \d+ shards/);
 });
 
-test('the command lists the same shard on one core, and names select within it', { timeout: 120_000 }, () => {
+test('the command lists the same shard on one core, and names select within it', {
+  ...needs('git'),
+  timeout: 120_000,
+}, () => {
   const words = [process.execPath, 'scripts/test-release.mjs', '--table', '--shard', '2/3', 'test/long/'];
   const cpu = /^Cpus_allowed_list:\s*(\d+)/m.exec(readFileSync('/proc/self/status', 'utf8'))?.[1] ?? '';
   const { stdout } = spawnSync('taskset', ['--cpu-list', cpu, ...words], { cwd: project, encoding: 'utf8' });

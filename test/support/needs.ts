@@ -8,7 +8,7 @@ declare module 'vitest' {
   }
 }
 
-type Ability = 'root' | 'mappedFiles' | 'othersProcesses' | 'userNamespaces' | 'nic';
+type Ability = 'root' | 'mappedFiles' | 'othersProcesses' | 'userNamespaces' | 'seteuid' | 'git' | 'nic';
 
 const { lacking }: { lacking(names: readonly Ability[]): readonly string[] } = await import(
   join(import.meta.dirname, '../../scripts/abilities.mjs')

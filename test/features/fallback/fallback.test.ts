@@ -8,6 +8,7 @@ import type { DoctorContext } from '../../../src/feature.ts';
 import { doctor, heldVersions } from '../../../src/features/fallback/findings.ts';
 import { collectGarbage, removeVersion, rollBack, useVersion } from '../../../src/nodes/images/change-images.ts';
 import { imageUses } from '../../../src/nodes/images/image-uses.ts';
+import { needs } from '../../support/needs.ts';
 import { Boot, TrialFarm } from './trial-farm.ts';
 
 const deadline = 600;
@@ -307,7 +308,7 @@ describe('after a fallback', () => {
     expect([(await Boot.load(farm)).isTrial, farm.problems()]).toEqual([true, []]);
   });
 
-  it.runIf(process.getuid?.() === 0)("the farm's owner can try a version again that root has built", async () => {
+  it("the farm's owner can try a version again that root has built", needs('seteuid'), async () => {
     const { farm, next } = await updatedFarm();
     await failTwice(farm);
     // The change of user affects the whole process, so the server must have finished writing.

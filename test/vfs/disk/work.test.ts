@@ -46,23 +46,24 @@ it(
   },
 );
 
-it('on ext4, a name in a new directory and a name that was just removed need no look in a thread', async () => {
+it('on ext4, a name in a new directory and a name that was just removed need no look in a thread', async ({ skip }) => {
   const { tree, directory } = environment;
+  // On a container's overlay, the lookup during a rename would wait for that rename.
+  skip(tree.storage !== 'local', 'the temporary directory is not on a local disk');
   const needless = statfsSync(directory).type === ext4Type ? 0 : 1;
   const looks = vi.spyOn(asyncFs, 'lstatAsync');
   const looksFor = async (parent: number, name: string) => {
     looks.mockClear();
     expect(await treeErrorCode(() => tree.lookup(parent, name))).toBe('NOENT');
-    return tree.storage === 'local' ? looks.mock.calls.length : undefined;
+    return looks.mock.calls.length;
   };
-  const expected = (count: number) => (tree.storage === 'local' ? count : undefined);
   const made = await tree.create(tree.root, 'made', { kind: 'directory' }, { mode: 0o755 });
   await tree.create(tree.root, 'f', { kind: 'file' }, { mode: 0o644 });
   await tree.rename(tree.root, 'f', tree.root, 'g');
   await whenReady(() => tree.lookup(tree.root, 'made'));
-  expect(await looksFor(tree.root, 'other')).toBe(expected(1));
-  expect(await looksFor(tree.root, 'f')).toBe(expected(needless));
-  expect(await looksFor(made, 'a')).toBe(expected(needless));
+  expect(await looksFor(tree.root, 'other')).toBe(1);
+  expect(await looksFor(tree.root, 'f')).toBe(needless);
+  expect(await looksFor(made, 'a')).toBe(needless);
 
   // The kernel keeps a directory locked while a change in it, or its own rename, waits for the disk.
   const { renameAsync } = asyncFs;
@@ -78,7 +79,7 @@ it('on ext4, a name in a new directory and a name that was just removed need no 
       await renameAsync(from, to);
     });
     await tree.rename(parent, name, parent, 'renamed');
-    expect(during, name).toBe(expected(1));
+    expect(during, name).toBe(1);
   }
 });
 
