@@ -256,3 +256,16 @@ test("the job roots' network routes each address to the agent with that source a
   for (const each of [listener, datagrams]) each.close();
   execFileSync('umount', [network]);
 });
+
+test("a node that is too slow to create the job roots' network says so, and the next attempt works", async () => {
+  const network = join(directory, 'network');
+  await expect(openSockets(network, (socket) => socket.destroy(), 1)).rejects.toMatchObject({
+    code: 'root.network',
+    message: 'the network namespace for job roots was not ready within 0.001 s',
+    hint: 'the node may be overloaded, so try again',
+  });
+  const { listener, datagrams } = await openSockets(network, (socket) => socket.destroy());
+  expect(listener.address()).toMatchObject({ port: 111 });
+  for (const each of [listener, datagrams]) each.close();
+  execFileSync('umount', [network]);
+});

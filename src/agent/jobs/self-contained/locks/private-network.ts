@@ -44,13 +44,17 @@ export function hasNetwork(network: string): boolean {
 }
 
 /** Creates the namespace if necessary; it outlives the agent. Throws `FarmError` `root.network`. */
-export async function openSockets(network: string, accept: (connection: Socket) => void): Promise<Sockets> {
+export async function openSockets(
+  network: string,
+  accept: (connection: Socket) => void,
+  timeoutMs = helperTimeoutMs,
+): Promise<Sockets> {
   const exists = hasNetwork(network);
   if (!exists) writeFileSync(network, '');
   const args = [`--net=${network}`, 'perl', '-e', perlProgram(rootSockets), '--', String(portmapPort)];
   const child = spawn(exists ? 'nsenter' : 'unshare', args, {
     stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
-    timeout: helperTimeoutMs,
+    timeout: timeoutMs,
   });
   const handles: unknown[] = [];
   let stderr = '';
@@ -64,9 +68,17 @@ export async function openSockets(network: string, accept: (connection: Socket) 
   const datagrams = handles.find((each) => each instanceof Datagrams);
   if (listener !== undefined && datagrams !== undefined) return { listener, datagrams };
   for (const each of [listener, datagrams]) each?.close();
+  if (child.killed) {
+    throw new FarmError(
+      'root.network',
+      `the network namespace for job roots was not ready within ${timeoutMs / 1000} s`,
+      'the node may be overloaded, so try again',
+    );
+  }
+  const reason = stderr.trim() || `its helper ended with ${child.exitCode ?? child.signalCode}`;
   throw new FarmError(
     'root.network',
-    `the network namespace for job roots cannot be created: ${stderr.trim()}`,
+    `the network namespace for job roots cannot be created: ${reason}`,
     'it needs root, and a kernel with network namespaces',
   );
 }
