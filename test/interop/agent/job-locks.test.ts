@@ -25,6 +25,7 @@ import {
 import { serveLocks } from '../../../src/agent/jobs/self-contained/locks/service.ts';
 import { run } from '../../../src/base/processes.ts';
 import { FileHandles, handleFileId } from '../../../src/protocols/nfs/handles.ts';
+import { fakeProgram } from '../../support/on-path.ts';
 
 const handle = new FileHandles(Buffer.from('key')).encode({ owner: 1, generation: 1, object: 7 });
 const root = '127.128.0.1';
@@ -257,15 +258,33 @@ test("the job roots' network routes each address to the agent with that source a
   execFileSync('umount', [network]);
 });
 
-test("a node that is too slow to create the job roots' network says so, and the next attempt works", async () => {
-  const network = join(directory, 'network');
-  await expect(openSockets(network, (socket) => socket.destroy(), 1)).rejects.toMatchObject({
-    code: 'root.network',
-    message: 'the network namespace for job roots was not ready within 0.001 s',
+test.for([
+  {
+    fault: 'is too slow',
+    script: 'setTimeout(() => {}, 60_000)',
+    timeoutMs: 100,
+    message: 'the network namespace for job roots was not ready within 0.1 s',
     hint: 'the node may be overloaded, so try again',
-  });
-  const { listener, datagrams } = await openSockets(network, (socket) => socket.destroy());
-  expect(listener.address()).toMatchObject({ port: 111 });
-  for (const each of [listener, datagrams]) each.close();
-  execFileSync('umount', [network]);
-});
+  },
+  {
+    fault: 'ends without a word',
+    script: 'process.exit(3)',
+    timeoutMs: 30_000,
+    message: 'the network namespace for job roots cannot be created: its helper ended with 3',
+    hint: 'it needs root, and a kernel with network namespaces',
+  },
+])(
+  "a node says so if the helper for the job roots' network $fault, and the next attempt works",
+  async ({ script, timeoutMs, message, hint }) => {
+    const network = join(directory, 'network');
+    // The helper is a Perl program. A stand-in for Perl fails in the same way on a fast host and on a slow one.
+    const standIn = fakeProgram('perl', script);
+    const failed = openSockets(network, (socket) => socket.destroy(), timeoutMs).finally(standIn.remove);
+    await expect(failed).rejects.toMatchObject({ code: 'root.network', message, hint });
+
+    const { listener, datagrams } = await openSockets(network, (socket) => socket.destroy());
+    expect(listener.address()).toMatchObject({ port: 111 });
+    for (const each of [listener, datagrams]) each.close();
+    execFileSync('umount', [network]);
+  },
+);
