@@ -15,9 +15,11 @@ const unitSetupFiles = ['test/support/features.ts', 'test/support/property-seed.
 const setupFiles = ['test/support/bounded-processes.ts', ...unitSetupFiles];
 /** Vitest gives `expect.poll` one second, which a busy machine does not keep. A poll that succeeds ends at once. */
 const expect = { poll: { timeout: 15_000 } };
+/** The limit also ends a call that is under way, and one command on an emulated machine can take that long. */
+const slowExpect = { poll: { timeout: 4 * expect.poll.timeout } };
 /** Failures print a node's whole answer, since it takes minutes to get another. */
 const chaiConfig = { truncateThreshold: 2000 };
-const machines = { setupFiles, expect, chaiConfig, testTimeout: 600_000, hookTimeout: 900_000 };
+const machines = { setupFiles, expect: slowExpect, chaiConfig, testTimeout: 600_000, hookTimeout: 900_000 };
 /** Boot tests with several full nodes. scripts/test.mjs runs one of them at a time, beside one of the other files. */
 const clusters = ['test/machines/{batch-native,farm,nodes,sealed}.test.ts'];
 /** Boot tests that measure time, and need an otherwise idle host. */

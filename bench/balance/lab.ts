@@ -109,7 +109,7 @@ async function measure(
 
 /** Returns the machine's node id. Throws if it does not come up, or has flags that the benchmark would clear. */
 async function idOf({ name, on }: LabMachine, signal: AbortSignal): Promise<number> {
-  for (const until = Date.now() + agentStartSeconds * 1000; ; ) {
+  for (const until = Date.now() + agentStartSeconds * 1000; ;) {
     const [, id, status] =
       /^id (\d+) (.*)$/m.exec(await on('echo id $(cat /hpc/admin/mospe) $(mosctl status 2>&1)')) ?? [];
     if (status === 'up') return Number(id);
@@ -126,7 +126,7 @@ async function idOf({ name, on }: LabMachine, signal: AbortSignal): Promise<numb
 /** Restricts guests to the first `size` nodes, and waits until the first node sees the change. */
 async function limitGuestsTo({ machines, first, signal }: BalanceLab, size: number): Promise<void> {
   for (const [index, { on }] of machines.entries()) await on(`mosctl ${index < size ? 'noblock' : 'block'}`);
-  for (const until = Date.now() + flagPropagationSeconds * 1000; ; ) {
+  for (const until = Date.now() + flagPropagationSeconds * 1000; ;) {
     const flags = await readNodeValues(machines, first, 'status');
     if (flags.every((status, index) => ((status & block) !== 0) === index >= size)) return;
     if (Date.now() > until)
@@ -137,7 +137,7 @@ async function limitGuestsTo({ machines, first, signal }: BalanceLab, size: numb
 
 /** Waits until no jobs or other programs use the CPUs. */
 async function waitUntilIdle({ machines, first, signal }: BalanceLab): Promise<void> {
-  for (const until = Date.now() + idleTimeoutSeconds * 1000; ; ) {
+  for (const until = Date.now() + idleTimeoutSeconds * 1000; ;) {
     const loads = await readNodeValues(machines, first, 'load');
     const paces = await readNodeValues(machines, first, 'speed');
     const cpus = await readNodeValues(machines, first, 'cpus');

@@ -31,7 +31,7 @@ async function walk(from: Buffer, names: readonly string[]): Promise<Buffer> {
 
 async function names(directory: Buffer): Promise<readonly string[]> {
   const found: string[] = [];
-  for (let cookie = 0; ; ) {
+  for (let cookie = 0; ;) {
     const { entries, endOfDirectory } = await client.readdir(directory, cookie, 32_768);
     for (const { name } of entries) if (name !== '.' && name !== '..') found.push(name);
     cookie = entries.at(-1)?.cookie ?? 0;

@@ -93,7 +93,7 @@ export async function openClient(where) {
   let xid = randomInt(2 ** 31);
   let bytes = Buffer.alloc(0);
   let record = [];
-  socket.on('data', (chunk) => {
+  socket.on('data', (/** @type {Buffer<ArrayBuffer>} */ chunk) => {
     bytes = bytes.length === 0 ? chunk : Buffer.concat([bytes, chunk]);
     while (bytes.length >= markBytes) {
       const mark = bytes.readUInt32BE(0);

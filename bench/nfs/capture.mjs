@@ -10,7 +10,7 @@ function streams(file) {
   if (capture.readUInt32LE(0) !== 0xa1b2c3d4 || capture.readUInt32LE(20) !== 1)
     throw new Error(`${file} is no little-endian pcap of Ethernet frames`);
   const found = new Map();
-  for (let at = 24; at + 16 <= capture.length; ) {
+  for (let at = 24; at + 16 <= capture.length;) {
     const seconds = capture.readUInt32LE(at) + capture.readUInt32LE(at + 4) / 1e6;
     const length = capture.readUInt32LE(at + 8);
     const ip = capture.subarray(at + 16 + 14, at + 16 + length);

@@ -133,7 +133,7 @@ export async function openPipeline(where, { bytes, starts, count }, depth) {
     const now = performance.now();
     const before = tally.operations;
     tally.bytes += length;
-    for (let at = 0; at < length; ) {
+    for (let at = 0; at < length;) {
       if (left > 0) {
         const skipped = Math.min(left, length - at);
         left -= skipped;

@@ -48,7 +48,7 @@ for (const { procedure, args, reply } of calls) {
     });
   } else operations.push({ operation, path });
   if (procedure === readdirplus && ok) {
-    for (let at = afterAttributes(reply, 4) + 8; reply.readUInt32BE(at) === 1; ) {
+    for (let at = afterAttributes(reply, 4) + 8; reply.readUInt32BE(at) === 1;) {
       const name = opaqueAt(reply, at + 12);
       at = afterAttributes(reply, name.next + 8);
       if (reply.readUInt32BE(at) === 0) at += 4;

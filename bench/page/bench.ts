@@ -82,7 +82,7 @@ async function dragFrames(page: Page, seconds: number): Promise<readonly number[
   await page.locator('[data-job="1-100-7"]').hover();
   await page.mouse.down();
   await page.evaluate(countFrames);
-  for (const end = Date.now() + seconds * 1000; Date.now() < end; ) {
+  for (const end = Date.now() + seconds * 1000; Date.now() < end;) {
     const angle = Date.now() / 300;
     await page.mouse.move(700 + 500 * Math.cos(angle), 500 + 350 * Math.sin(angle));
   }

@@ -121,7 +121,7 @@ class Upload implements UploadFile {
     this.size += bytes.length;
     usage.partialSizes.set(tempName, Math.max(this.size, announced));
     if (usedBytes(usage, name) > limit) throw quotaError(directory, limit);
-    for (let at = 0; at < bytes.length; ) at += (await handle.write(bytes, at, bytes.length - at)).bytesWritten;
+    for (let at = 0; at < bytes.length;) at += (await handle.write(bytes, at, bytes.length - at)).bytesWritten;
   }
 
   async commit(): Promise<void> {

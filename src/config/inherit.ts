@@ -67,7 +67,7 @@ export function resolveProfiles(texts: FarmConfig['profiles']): {
 /** Returns a profile followed by its ancestors, or an error message for a missing parent or cycle. */
 function lineage(name: string, texts: FarmConfig['profiles']): readonly (readonly [string, ProfileText])[] | string {
   const line: (readonly [string, ProfileText])[] = [];
-  for (let at: string | undefined = name; at !== undefined; ) {
+  for (let at: string | undefined = name; at !== undefined;) {
     const text: ProfileText | undefined = Object.hasOwn(texts, at) ? texts[at] : undefined;
     if (text === undefined) return `there is no profile ${at}${meant(at, Object.keys(texts))}`;
     if (line.some(([known]) => known === at))

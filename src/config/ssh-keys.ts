@@ -112,7 +112,7 @@ export function publicKeyProblem(line: string): string | undefined {
   // The key blob starts with the same type, length-prefixed.
   if (!blob.subarray(0, 4 + type.length).equals(lengthPrefixed(type)))
     return `${wanted}: what follows ${type} is not such a key`;
-  for (let at = 0; at < blob.length; ) {
+  for (let at = 0; at < blob.length;) {
     const length = at + 4 <= blob.length ? blob.readUInt32BE(at) : blob.length;
     at += 4 + length;
     if (at > blob.length) return `${wanted}: what follows ${type} is cut off or altered`;

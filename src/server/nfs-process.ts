@@ -247,7 +247,7 @@ async function handleMessage(message: ToProcess, socket: unknown): Promise<void>
 function exitWithError(error: unknown): void {
   log('error', 'nfs.fault', { error: error instanceof Error ? error.stack : errorMessage(error) });
   // Flush the log message before exiting. If `farm serve` has ended, that message fails too, and leads here again.
-  if (process.connected) process.disconnect();
+  if (process.connected) process.disconnect?.();
   process.exitCode = 1;
   setImmediate(() => process.exit());
 }

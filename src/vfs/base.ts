@@ -119,7 +119,7 @@ export function isSameBaseObject(one: BaseObject | undefined, other: BaseObject 
 /** Returns the stored path of an object, tags included, without a leading slash; empty for the root. */
 export function basePath(base: Base, object: BaseObject): string {
   const parts: string[] = [];
-  for (let at = object; at.id !== base.root; ) {
+  for (let at = object; at.id !== base.root;) {
     parts.push(at.name);
     const parent = base.object(at.parent);
     if (parent === undefined) break;

@@ -78,7 +78,7 @@ export function* contentDigest(content: Content): Steps<Digest> {
   const hash = createHash('sha256');
   const chunk = Buffer.allocUnsafe(chunkBytes);
   try {
-    for (let size = 0; ; ) {
+    for (let size = 0; ;) {
       const count = yield* readingAt(content.path, chunk, size);
       if (count === 0) return `f${size}:${finish(hash)}`;
       hash.update(chunk.subarray(0, count));

@@ -1,15 +1,15 @@
 // Tests the priority queue against a sorted list.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { Heap, type HeapItem } from '../../src/base/heap.ts';
 
-it('a heap has its smallest item first, whatever was added, removed and moved', () => {
+it('a heap has its smallest item first, whatever was added, removed and moved', async () => {
   const operation = fc.record({
     item: fc.nat({ max: 30 }),
     rank: fc.integer({ min: -50, max: 50 }),
     isRemoval: fc.boolean(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(operation, { maxLength: 200 }), (operations) => {
       const heap = new Heap<HeapItem>();
       const items = Array.from({ length: 31 }, (): HeapItem => ({ rank: 0, place: 0 }));

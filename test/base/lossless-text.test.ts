@@ -1,14 +1,14 @@
 // Tests that editing a text preserves all untouched bytes, whatever their encoding.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { decodeLossless, encodeLossless } from '../../src/base/lossless-text.ts';
 
-it('arbitrary bytes round-trip', () => {
+it('arbitrary bytes round-trip', async () => {
   const word = fc.oneof(
     fc.uint8Array({ maxLength: 6 }),
     fc.string({ unit: 'binary', maxLength: 4 }).map((text) => Buffer.from(text)),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(word, { maxLength: 8 }), (words) => {
       const bytes = Buffer.concat(words);
       expect(encodeLossless(decodeLossless(bytes))).toEqual(bytes);

@@ -1,5 +1,5 @@
 // Tests the LRU cache against a list in the order of use.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { LruCache } from '../../src/base/lru-cache.ts';
 
@@ -15,8 +15,8 @@ const limits = fc.record(
   { requiredKeys: [] },
 );
 
-it('a cache evicts the least recently used entries, and no more than its limits require', () => {
-  fc.assert(
+it('a cache evicts the least recently used entries, and no more than its limits require', async () => {
+  await fc.assert(
     fc.property(limits, fc.array(operation, { maxLength: 200, size: 'max' }), (limit, operations) => {
       const evicted: Entry[] = [];
       const cache = new LruCache<number, Entry[1]>({

@@ -1,6 +1,6 @@
 // Compares net boot images byte for byte with one built by wraplinux.
 import { readFileSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, test } from 'vitest';
 import { FarmError, WireError } from '../../src/base/errors.ts';
 import { readLinuxImage } from '../../src/boot/linux-image.ts';
@@ -65,7 +65,7 @@ describe('the header of a net boot image', () => {
     expect(writeNbiHeader(readNbiHeader(wraplinux))).toEqual(wraplinux.subarray(0, 512));
   });
 
-  it('round-trips', () => {
+  it('round-trips', async () => {
     const segment = fc.record({
       from: fc.constantFrom('zero', 'last-end', 'memory-end', 'last-start'),
       address: fc.nat(0xffffffff),
@@ -81,16 +81,16 @@ describe('the header of a net boot image', () => {
       ),
       segments: fc.array(segment, { minLength: 1, maxLength: 30 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(header, (value) => {
         expect(readNbiHeader(writeNbiHeader(value))).toEqual(value);
       }),
     );
   });
 
-  it('of arbitrary bytes parses or throws a WireError, and never hangs', () => {
+  it('of arbitrary bytes parses or throws a WireError, and never hangs', async () => {
     const magic = Buffer.from([0x36, 0x13, 0x03, 0x1b]);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 600 }), fc.boolean(), (bytes, withMagic) => {
         try {
           expect(

@@ -1,5 +1,5 @@
 // Tests the mapping of file names to menus, using names that real boot loaders try.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, test } from 'vitest';
 import { type MenuRequest, menuRequest } from '../../src/boot/search-order.ts';
 
@@ -64,7 +64,7 @@ test.each([
   expect(menuRequest(path)).toBeUndefined();
 });
 
-it('arbitrary paths are classified quickly', () => {
+it('arbitrary paths are classified quickly', async () => {
   const part = fc.constantFrom(
     'boot/',
     'pxelinux.cfg/',
@@ -78,7 +78,7 @@ it('arbitrary paths are classified quickly', () => {
     '..',
     '52:54:00:12:34:56',
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.oneof(
         fc.string(),

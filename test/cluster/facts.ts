@@ -1,5 +1,5 @@
 // Builds node facts for tests.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type Entry, type Measures, type NodeFacts, noFlags } from '../../src/cluster/entry.ts';
 
 export const measures: Measures = {

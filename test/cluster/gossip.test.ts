@@ -1,5 +1,5 @@
 // Tests gossip datagrams: round trips, tampering and random input.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { WireError } from '../../src/base/errors.ts';
 import {
@@ -89,8 +89,8 @@ describe('a datagram', () => {
     );
   });
 
-  test('round-trips and has the predicted length', () => {
-    fc.assert(
+  test('round-trips and has the predicted length', async () => {
+    await fc.assert(
       fc.property(gossips, (gossip) => {
         const bytes = encodeGossip(gossip, key);
         expect(bytes.length).toBe(gossipBytes(gossip));
@@ -164,7 +164,7 @@ describe('a datagram', () => {
     expect(codeOf(forged(change))).toBe(code);
   });
 
-  test('of random bytes is rejected with a WireError', () => {
+  test('of random bytes is rejected with a WireError', async () => {
     const noise = fc.oneof(
       fc.uint8Array({ maxLength: 1500 }).map((bytes) => Buffer.from(bytes)),
       fc.uint8Array({ maxLength: 1300 }).map((bytes) => forged((body) => Buffer.concat([body.subarray(0, 15), bytes]))),
@@ -174,7 +174,7 @@ describe('a datagram', () => {
           forged((body) => body.fill(value, at % body.length, (at % body.length) + 1), gossip),
         ),
     );
-    untilFuzzed(noise, (bytes) => {
+    await untilFuzzed(noise, (bytes) => {
       expect(codeOf(bytes)).toMatch(/^(accepted|short|(gossip|entry)\.[a-z]+)$/);
     });
   });

@@ -1,6 +1,6 @@
 // Tests mosmon's screens against test/golden/mosmon.txt, its keys, and arbitrary terminal sizes.
 import { readFileSync, writeFileSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { splitKeys } from '../../src/base/full-screen.ts';
 import {
@@ -77,7 +77,7 @@ describe('the screen', () => {
     pressure: fc.record({ memory: fc.double({ min: 0, max: 100, noNaN: true }) }),
   });
 
-  test('fits the terminal and has only printable characters, for any cluster, view and size', () => {
+  test('fits the terminal and has only printable characters, for any cluster, view and size', async () => {
     const view = fc.record({
       metric,
       layout,
@@ -87,7 +87,7 @@ describe('the screen', () => {
       from: fc.nat(70_000),
     });
     const size = fc.record({ columns: fc.integer({ min: 1, max: 300 }), rows: fc.integer({ min: 1, max: 100 }) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(node, { maxLength: 300 }), view, size, (nodes, wanted, { columns, rows }) => {
         const lines = renderMonitor(nodes as MonitorNode[], wanted as MonitorView, { columns, rows });
         expect(lines).toHaveLength(rows);

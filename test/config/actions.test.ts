@@ -2,7 +2,7 @@
 import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { systemClock } from '../../src/base/clock.ts';
 import { FarmError } from '../../src/base/errors.ts';
@@ -125,8 +125,8 @@ const anyEvent = fc.constantFrom<ActionEvent>(
 );
 
 describe('one-shot actions, in any order of events', () => {
-  it('apply to at most one attempt, and to exactly one if an attempt follows', () => {
-    fc.assert(
+  it('apply to at most one attempt, and to exactly one if an attempt follows', async () => {
+    await fc.assert(
       fc.property(fc.array(anyEvent, { maxLength: 40 }), (events) => {
         let ordered = noRequestedActions;
         let armed = 0; // one-shot actions that replaced nothing
@@ -151,8 +151,8 @@ describe('one-shot actions, in any order of events', () => {
     );
   });
 
-  it('are the same in every menu of an attempt', () => {
-    fc.assert(
+  it('are the same in every menu of an attempt', async () => {
+    await fc.assert(
       fc.property(
         fc.array(anyEvent, { maxLength: 20 }),
         fc.array(fc.constantFrom(menu, once('memtest'), always('local')), { maxLength: 10 }),
@@ -257,7 +257,7 @@ describe('the journal of boot actions', () => {
       maxLength: 12,
     });
     await fc.assert(
-      fc.asyncProperty(steps, async (events) => {
+      fc.property(steps, async (events) => {
         rmSync(join(farm, 'state/actions'), { force: true });
         expect(await countAttempts([...events, 'began', 'menu', 'began', 'menu'])).toBe(1);
       }),

@@ -1,5 +1,5 @@
 // Tests farm.yaml defaults, and the location and text of validation errors.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, test } from 'vitest';
 import { FarmError } from '../../src/base/errors.ts';
 import { parseFarm } from '../../src/config/config.ts';
@@ -446,8 +446,8 @@ describe('an invalid farm.yaml', () => {
   );
   const change = fc.tuple(fc.nat(rich.length), fc.nat(12), piece);
 
-  it('is rejected with a message, wherever the damage is', () => {
-    fc.assert(
+  it('is rejected with a message, wherever the damage is', async () => {
+    await fc.assert(
       fc.property(fc.array(change, { minLength: 1, maxLength: 4 }), (changes) => {
         let text = rich;
         for (const [at, length, put] of changes) text = text.slice(0, at) + put + text.slice(at + length);
@@ -458,7 +458,7 @@ describe('an invalid farm.yaml', () => {
           expect(error.message).not.toContain('undefined');
         }
       }),
-      { numRuns: 300, interruptAfterTimeLimit: 3000 },
+      { numRuns: 300, plugins: [fc.interruptAfterTimeLimit(3000)] },
     );
   });
 

@@ -1,5 +1,5 @@
 // Tests that the fast path for node validation either agrees with the schema or defers to it.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { plainNode } from '../../src/config/plain-nodes.ts';
 import { farmSchemas, nodeSchema } from '../../src/config/schema.ts';
@@ -40,9 +40,9 @@ const fields = fc
     Object.fromEntries(Object.entries({ ...given, ...more }).filter(([, each]) => each !== undefined)),
   );
 
-it('the fast path returns the same node as the schema', () => {
+it('the fast path returns the same node as the schema', async () => {
   let plain = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fields, (given) => {
       const quick = plainNode('n1', given);
       if (quick === undefined) return;

@@ -1,5 +1,5 @@
 // Tests parsing and formatting of durations and sizes in farm.yaml.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, test } from 'vitest';
 import { durationText, parseDuration, parseSize } from '../../src/config/quantities.ts';
 
@@ -41,8 +41,8 @@ test.each([
   expect(parseSize(text)).toBe(bytes);
 });
 
-it('every duration round-trips', () => {
-  fc.assert(
+it('every duration round-trips', async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 4_294_967_294 }),
       (seconds) => parseDuration(durationText(seconds)) === seconds,

@@ -1,5 +1,5 @@
 // Tests that `farm dhcp why` matches the server's replies, using recorded DISCOVERs and generated farms.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { type Ipv4, ipv4, ipv4Any, type Mac, mac, macBytes } from '../../src/base/addresses.ts';
 import type { BootPlan } from '../../src/boot/plan.ts';
@@ -168,9 +168,9 @@ function offerOf(reply: DhcpDecision): Offer | undefined {
   return { address: yiaddr === ipv4Any ? undefined : yiaddr, file: reply.exchange.file };
 }
 
-test('farm dhcp why predicts the server’s address, boot file or lack of reply', () => {
+test('farm dhcp why predicts the server’s address, boot file or lack of reply', async () => {
   const seen = new Set<string>();
-  fc.assert(
+  await fc.assert(
     fc.property(farms, machines, (generated, machine) => {
       const farm = parseFarm(farmText(generated), '/f');
       const registry = indexFarm(farm);

@@ -1,6 +1,6 @@
 // Tests the QMP client against replies, errors, garbage and disconnects.
 import { PassThrough } from 'node:stream';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { lineSplitter } from '../../src/lab/line-splitter.ts';
 import { openQmp } from '../../src/lab/qmp.ts';
@@ -73,7 +73,7 @@ describe('the QMP client', () => {
       fc.json(),
     );
     await assertInTime(
-      fc.asyncProperty(fc.array(noise), async (lines) => {
+      fc.property(fc.array(noise), async (lines) => {
         const { input, output } = peer((command) => ({ return: command }));
         const qmp = await openQmp(input, output, () => {});
         for (const line of lines) input.write(`${line}\n`);
@@ -83,8 +83,8 @@ describe('the QMP client', () => {
   });
 });
 
-test('line splitting is independent of chunk boundaries', () => {
-  fc.assert(
+test('line splitting is independent of chunk boundaries', async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.string({ unit: 'grapheme' }).map((text) => text.replace(/[\r\n]/g, ''))),
       fc.integer({ min: 1, max: 7 }),

@@ -1,5 +1,5 @@
 // Tests the boot progress display: its lines, and how they are redrawn or logged.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type MachineStage, openStages, renderStages, stages } from '../../src/lab/stages.ts';
 
@@ -34,7 +34,7 @@ describe('a machine’s line', () => {
     expect(lines[3]).toBe('4 of 9 up, 2 more on their way');
   });
 
-  test('is never wider than the terminal, and cannot move its cursor', () => {
+  test('is never wider than the terminal, and cannot move its cursor', async () => {
     const machine = fc.record({
       name: fc.string({ unit: 'binary' }),
       stage: fc.constantFrom(...stages),
@@ -42,7 +42,7 @@ describe('a machine’s line', () => {
       detail: fc.string({ unit: 'binary' }),
       progress: fc.option(fc.double(), { nil: undefined }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(machine, { maxLength: 8 }),
         fc.integer({ min: 1, max: 200 }),

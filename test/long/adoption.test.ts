@@ -1,7 +1,7 @@
 // Runs 200 migrations of self-checking adopted programs on the host kernel, injecting faults at seeded times.
 // Needs nft(8) from nftables.
 import { setTimeout as delay } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { provideImage } from '../support/farm-under-test.ts';
 import { type NativeNodes, startNativeNodes } from '../support/native-nodes.ts';
@@ -57,7 +57,12 @@ const faults = fc.record({
   after: fc.nat(500),
   seconds: fc.integer({ min: 1, max: 4 }),
 });
-const lives = fc.sample(fc.array(faults, { minLength: 5, maxLength: 5 }), { seed: 22, numRuns: 40, unbiased: true });
+type Fault = typeof faults extends fc.Arbitrary<infer Value> ? Value : never;
+const lives = await fc.sample<Fault[]>(fc.array(faults, { minLength: 5, maxLength: 5 }), {
+  seed: 22,
+  numRuns: 40,
+  plugins: [fc.unbiased()],
+});
 
 test.each(lives.map((life, index) => [index + 1, life] as const))(
   'program %i',

@@ -1,5 +1,5 @@
 // Lets crowds of jobs end while they migrate on the host kernel, and checks that their home lists none of them afterwards.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { provideImage } from '../support/farm-under-test.ts';
 import { type NativeNodes, startNativeNodes } from '../support/native-nodes.ts';
@@ -36,7 +36,7 @@ test.each([
   { kind: 'adopted', launcher: '', maxDelayMs: 30 },
 ])('$kind jobs leave no entry behind', { timeout: 1_200_000 }, async ({ launcher, maxDelayMs }) => {
   for (let seed = 1; seed <= crowds; seed++) {
-    const delaysMs = fc.sample(fc.nat(maxDelayMs), { seed, numRuns: jobsPerCrowd });
+    const delaysMs = await fc.sample(fc.nat(maxDelayMs), { seed, numRuns: jobsPerCrowd });
     expect(await nodes.run(crowdScript(launcher, delaysMs))).toBe(
       `${'done\n'.repeat(jobsPerCrowd)}${jobsPerCrowd}\n${'7\n'.repeat(jobsPerCrowd)}`,
     );

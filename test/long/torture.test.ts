@@ -109,7 +109,7 @@ describe(`${moves} migrations of ${torturePrograms.length} programs`, () => {
       'until [ -s /home/torture/plan ]; do sleep 1; done; (setsid sh /root/torture/move.sh > /dev/null 2>&1 < /dev/null &)',
     );
     let said: readonly string[] = [];
-    for (const end = Date.now() + moves * slowest * 1000; Date.now() < end && said.at(-1) !== 'over'; ) {
+    for (const end = Date.now() + moves * slowest * 1000; Date.now() < end && said.at(-1) !== 'over';) {
       await delay(5000);
       said = existsSync(join(place, 'moves')) ? output('moves').trimEnd().split('\n') : [];
     }

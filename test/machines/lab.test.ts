@@ -113,7 +113,7 @@ beforeAll(async () => {
      console.log(JSON.stringify({ pid: lab.pid, id: String(await lab.exec('id', ['-u'])).trim(), links: String(await lab.exec('ip', ['-brief', 'link'])) }));
      if (!JSON.parse(process.argv[2]).keep) await lab.ended();`,
   );
-  const common = { bundle: true, platform: 'node', format: 'esm', target: 'node20', logLevel: 'error' } as const;
+  const common = { bundle: true, platform: 'node', format: 'esm', target: 'node26', logLevel: 'error' } as const;
   // Pino is CommonJS.
   const banner = { js: "import { createRequire } from 'node:module'; const require = createRequire(import.meta.url);" };
   await build({

@@ -1,5 +1,5 @@
 // Tests the command-line syntax of node sets.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { FarmError } from '../../src/base/errors.ts';
 import { parseFarm } from '../../src/config/config.ts';
@@ -83,11 +83,11 @@ describe('a node set', () => {
 });
 
 describe('folded names', () => {
-  it('expand to the same names', () => {
+  it('expand to the same names', async () => {
     const name = fc
       .tuple(fc.constantFrom('n', 'rack1n', 'pc-', 'a'), fc.nat(120), fc.constantFrom(1, 2, 3))
       .map(([stem, number, width]) => `${stem}${String(number).padStart(width, '0')}`);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uniqueArray(fc.oneof(name, fc.constantFrom('server', 'login')), { maxLength: 40 }), (names) => {
         const parts = foldNames(names).match(/[^,[\]]+(?:\[[^\]]*\])?/g) ?? [];
         expect(parts.flatMap(expandNames).sort()).toEqual([...names].sort());

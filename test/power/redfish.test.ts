@@ -3,7 +3,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { FarmError } from '../../src/base/errors.ts';
 import type { PowerCommand } from '../../src/power/command.ts';
@@ -170,7 +170,7 @@ describe('power by Redfish', () => {
   it('turns any response into an outcome or a FarmError', async () => {
     const lists = fc.oneof(fc.jsonValue(), fc.constant({ Members: [{ '@odata.id': '/1' }] }));
     await assertInTime(
-      fc.asyncProperty(lists, fc.jsonValue(), async (list, system) => {
+      fc.property(lists, fc.jsonValue(), async (list, system) => {
         const transport = answering((link) => (link === systems ? list : system));
         await runSystemCommand(transport, 'on', undefined).catch((error) => expect(error).toBeInstanceOf(FarmError));
       }),

@@ -403,7 +403,7 @@ export function randomArrivals(
   const random = seeded(seed);
   const exponential = (average: number) => -average * Math.log(1 - random());
   const arrivals: Arrival[] = [];
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     at += exponential(meanWork / (nodes * part));
     if (at >= millis) return arrivals;
     const home = 1 + Math.floor(random() * nodes);

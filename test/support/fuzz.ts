@@ -1,17 +1,16 @@
 // Limits fuzzing to 0.3 s per test, or $FUZZ_SECONDS.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 export const fuzzMilliseconds = Number(process.env['FUZZ_SECONDS'] ?? 0.3) * 1000;
 
 /** fc.assert options to run until the time limit. */
 export const untilTimeIsUp = {
   numRuns: Number.MAX_SAFE_INTEGER,
-  interruptAfterTimeLimit: fuzzMilliseconds,
-  markInterruptAsFailure: false,
+  plugins: [fc.interruptAfterTimeLimit(fuzzMilliseconds)],
 } as const;
 
-export function untilFuzzed<Value>(arbitrary: fc.Arbitrary<Value>, check: (value: Value) => void): void {
-  fc.assert(fc.property(arbitrary, check), untilTimeIsUp);
+export async function untilFuzzed<Value>(arbitrary: fc.Arbitrary<Value>, check: (value: Value) => void): Promise<void> {
+  await fc.assert(fc.property(arbitrary, check), untilTimeIsUp);
 }
 
 /**
@@ -19,7 +18,7 @@ export function untilFuzzed<Value>(arbitrary: fc.Arbitrary<Value>, check: (value
  * fast-check's own limit abandons a running case and fails if the first one is slow.
  */
 export async function assertInTime<Values>(
-  property: fc.IAsyncProperty<Values>,
+  property: fc.Property<Values>,
   { milliseconds = fuzzMilliseconds, most = Infinity } = {},
 ): Promise<void> {
   const until = performance.now() + milliseconds;

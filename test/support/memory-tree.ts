@@ -375,7 +375,7 @@ function* pieces(
   offset: number,
   length: number,
 ): Iterable<{ page: number; start: number; at: number; length: number }> {
-  for (let at = 0; at < length; ) {
+  for (let at = 0; at < length;) {
     const start = (offset + at) % pageBytes;
     const part = Math.min(pageBytes - start, length - at);
     yield { page: Math.floor((offset + at) / pageBytes), start, at, length: part };

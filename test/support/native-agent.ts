@@ -7,7 +7,7 @@
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { Duplex, PassThrough } from 'node:stream';
+import { duplexPair } from 'node:stream';
 import { setTimeout as delay } from 'node:timers/promises';
 import { standardSpeed } from '../../src/agent/balancing-rules/load.ts';
 import { startGuestEviction } from '../../src/agent/jobs/guest-eviction.ts';
@@ -117,8 +117,7 @@ const show = (pid: number) => source.jobs().find((job) => job.pid === pid) ?? so
 
 async function requestAsServer([ask, pid, node]: readonly string[]): Promise<string> {
   const job = migration.reportedJobs().find((each) => each.id.startsWith(`${id}-${pid}-`))?.id;
-  const replies = new PassThrough();
-  const stream = Duplex.from({ readable: new PassThrough(), writable: replies });
+  const [stream, replies] = duplexPair();
   handlers.get(jobPurpose)?.(0, node === undefined ? { ask, job } : { ask, job, node: Number(node) }, stream);
   const reply = readReplyFrame(await firstFrame(replies, 180_000));
   return 'code' in reply ? `${reply.code}: ${reply.message}` : `${ask} done`;

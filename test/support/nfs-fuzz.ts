@@ -129,7 +129,7 @@ function mutated(random: Random, bytes: Buffer): Buffer {
 /** Passes a message through record marking with random fragments and chunks. Returns undefined if it is cut off. */
 function throughRecords(random: Random, message: Buffer): Buffer | undefined {
   const parts: Buffer[] = [];
-  for (let at = 0; at < message.length; ) {
+  for (let at = 0; at < message.length;) {
     const length = Math.min(message.length - at, 1 + random(1 + random(message.length)));
     const part = marked(message.subarray(at, at + length));
     at += length;

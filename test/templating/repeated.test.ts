@@ -1,5 +1,5 @@
 // Templates whose result several nodes share, and templates for users and groups.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { renderOverlay } from '../../src/templating/render.ts';
 import type { RenderContext } from '../../src/templating/scopes.ts';
@@ -95,7 +95,7 @@ describe('a per-node template', () => {
     expect(compileStrictly(text).reads(['node', 'vars'])).toEqual(paths);
   });
 
-  it('shared results equal those of rendering for each node', () => {
+  it('shared results equal those of rendering for each node', async () => {
     const piece = fc.constantFrom(
       '{{node.name}}',
       '{{node.profile}}',
@@ -112,7 +112,7 @@ describe('a per-node template', () => {
       '{{farm.name}}',
       'text\n',
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(piece, { maxLength: 4 }), (pieces) => {
         const text = pieces.join('');
         const nodes = context.nodes.slice(0, 40);

@@ -16,7 +16,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { runToCompletion } from '../../src/base/steps.ts';
 import { FileHandles } from '../../src/protocols/nfs/handles.ts';
@@ -547,7 +547,7 @@ describe("a node's root behaves as a plain directory", needs('root'), () => {
     timeout: 86_400_000,
   }, async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(action, { minLength: 1, maxLength: 60, size: 'max' }), async (actions) => {
+      fc.property(fc.array(action, { minLength: 1, maxLength: 60, size: 'max' }), async (actions) => {
         const environment = new Environment();
         try {
           for (const [index, act] of actions.entries()) {

@@ -2,7 +2,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import type { FollowedFarm } from '../../src/overlays/live.ts';
 import { assignPlaces, neighbour, placesAfterDrop } from '../../src/web/browser/layout.ts';
@@ -36,7 +36,7 @@ test('an edit keeps comments and unknown names, and rejects an occupied cell', (
   expect(() => withPlaces('n1 n2', places({ n1: at(1, 0) }), isNode)).toThrow('n2 is already at that place');
 });
 
-test('after any series of drags, the file matches the positions shown in the web UI', () => {
+test('after any series of drags, the file matches the positions shown in the web UI', async () => {
   const names = ['n1', 'n2', 'n3', 'n4', 'n5'];
   const drags = fc.array(fc.tuple(fc.constantFrom(...names), fc.nat(4), fc.nat(4)), { minLength: 1 });
   const check = fc.property(drags, (all) => {
@@ -52,7 +52,7 @@ test('after any series of drags, the file matches the positions shown in the web
       });
     }
   });
-  fc.assert(check, { seed: 25 });
+  await fc.assert(check, { seed: 25 });
 });
 
 test('unplaced machines appear below the plan, and arrow keys skip gaps', () => {

@@ -50,7 +50,7 @@ async function writer(user, fileBytes, name = 'copy', callBytes = user.writeByte
 
 /** Reads and writes another file, so that the large one stays cold. */
 async function warmUp(user, seconds) {
-  for (const end = performance.now() + seconds * 1000; performance.now() < end; ) {
+  for (const end = performance.now() + seconds * 1000; performance.now() < end;) {
     for (const role of [writer, reader, reader]) await (await role(user, windowBytes, 'warm', warmCallBytes))();
   }
 }

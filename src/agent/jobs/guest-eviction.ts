@@ -60,7 +60,7 @@ export function startGuestEviction({ rule, flags, guests, announce, now, log }: 
       isEvacuating = true;
       announce();
       log('info', 'shutdown.waits', { guests: guests() });
-      for (const until = now() + evacuationTimeoutMs; waiting() > 0 && now() < until; ) await delay(presencePollMs / 4);
+      for (const until = now() + evacuationTimeoutMs; waiting() > 0 && now() < until;) await delay(presencePollMs / 4);
       if (guests() > 0) log('warn', 'shutdown.loses', { guests: guests() });
     },
     close() {

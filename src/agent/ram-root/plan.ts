@@ -3,8 +3,7 @@ import { isAccountPath, type OverlayEntry, type OverlayListing } from '../../clu
 
 /** The object at a path; undefined if there is none. `other` is a device, socket or pipe. */
 export type FileState =
-  | (Omit<OverlayEntry, 'path' | 'kind' | 'size'> & { readonly kind: OverlayEntry['kind'] | 'other' })
-  | undefined;
+  (Omit<OverlayEntry, 'path' | 'kind' | 'size'> & { readonly kind: OverlayEntry['kind'] | 'other' }) | undefined;
 
 /** A path that the farm has changed. */
 export interface Change {

@@ -67,7 +67,7 @@ export async function readFullyAsync(fd: number, target: Buffer, offset: number)
 
 /** Writes all of `bytes` at `offset`, or at the descriptor's position if `offset` is null. */
 export async function writeFullyAsync(fd: number, bytes: Buffer, offset: number | null): Promise<void> {
-  for (let at = 0; at < bytes.length; )
+  for (let at = 0; at < bytes.length;)
     at += await transfer((done) => write(fd, bytes, at, bytes.length - at, offset === null ? null : offset + at, done));
 }
 

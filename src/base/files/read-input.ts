@@ -14,7 +14,7 @@ export function readInput(file: string | 0): Buffer {
     const { size } = fstatSync(fd);
     if (size > maxInputBytes) throw tooLarge(file);
     let buffer = Buffer.allocUnsafe(size === 0 ? chunkBytes : size + 1);
-    for (let length = 0; length <= maxInputBytes; ) {
+    for (let length = 0; length <= maxInputBytes;) {
       if (length === buffer.length) buffer = Buffer.concat([buffer], Math.min(2 * length, maxInputBytes + 1));
       const count = readBlocking(fd, buffer.subarray(length));
       if (count === 0) return buffer.subarray(0, length);

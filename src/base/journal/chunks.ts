@@ -25,7 +25,7 @@ export function* readJournalChunks(path: string, keepsHoles = false): Iterable<J
     const size = findTail(fd, keepsHoles).end;
     let line = 1;
     let partialLine: Buffer[] = []; // continues in the next chunk
-    for (let at = 0; at < size; ) {
+    for (let at = 0; at < size;) {
       const buffer = Buffer.allocUnsafeSlow(Math.min(chunkBytes, size - at));
       const read = buffer.subarray(0, readSync(fd, buffer, 0, buffer.length, at));
       if (read.length === 0) return; // truncated concurrently

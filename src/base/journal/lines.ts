@@ -57,7 +57,7 @@ export function writePending(successor: ReplacementFile): void {
 
 /** Writes at `offset`, or else at the descriptor's position. */
 export function writeAll(fd: number, bytes: Buffer, offset?: number): void {
-  for (let done = 0; done < bytes.length; )
+  for (let done = 0; done < bytes.length;)
     done += writeSync(fd, bytes, done, bytes.length - done, offset === undefined ? null : offset + done);
 }
 

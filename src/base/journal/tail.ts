@@ -34,7 +34,7 @@ export function findTail(fd: number, keepsHoles = false): Tail {
   for (let to = size; to > 0; to -= buffer.length) {
     const from = Math.max(0, to - buffer.length);
     const bytes = buffer.subarray(0, readSync(fd, buffer, 0, to - from, from));
-    for (let left = bytes.length; left > 0; ) {
+    for (let left = bytes.length; left > 0;) {
       const at = bytes.lastIndexOf(lineEnd, left - 1);
       if (!keepsHoles && hasHole(bytes.subarray(at + 1, left), from + at + 1)) end = undefined;
       if (at < 0) break;

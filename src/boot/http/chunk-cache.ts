@@ -129,7 +129,7 @@ export class ChunkCache {
     try {
       const offset = index * chunkBytes;
       const chunk = buffer.subarray(0, Math.min(chunkBytes, stats.size - offset));
-      for (let got = 0; got < chunk.length; ) {
+      for (let got = 0; got < chunk.length;) {
         const { bytesRead } = await handle.read(chunk, got, chunk.length - got, offset + got);
         if (bytesRead === 0) throw new Error('the file became shorter while it was sent');
         got += bytesRead;

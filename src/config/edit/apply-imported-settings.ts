@@ -57,7 +57,7 @@ export function applyImportedSettings(
 
 /** Repeats while a setting is applied, since a VLAN needs its parent first, and an address may become free. */
 function applyAll(drafts: NodeDrafts, attempts: readonly Attempt[]): readonly Omission[] {
-  for (let pending = attempts; ; ) {
+  for (let pending = attempts; ;) {
     const omissions: Omission[] = [];
     const next = pending.flatMap((attempt) => {
       const { details = {}, ...imported } = attempt.imported;

@@ -32,7 +32,7 @@ export async function readLog(farm: string, node: string, count: number): Promis
 async function lastLines(path: string, count: number): Promise<readonly string[]> {
   const bytes = (await unlessMissing(readFile(path))) ?? Buffer.alloc(0);
   const lines: string[] = [];
-  for (let end = bytes.lastIndexOf('\n'); end > 0 && lines.length < count; ) {
+  for (let end = bytes.lastIndexOf('\n'); end > 0 && lines.length < count;) {
     const previousEnd = bytes.lastIndexOf('\n', end - 1);
     lines.push(bytes.toString('utf8', previousEnd + 1, end + 1));
     end = previousEnd;

@@ -38,7 +38,7 @@ export class RootView {
     const { base } = this;
     const names = path.split('/');
     let at = base.object(base.root);
-    for (let symlinks = 0; at !== undefined && names.length > 0; ) {
+    for (let symlinks = 0; at !== undefined && names.length > 0;) {
       const name = names.shift() ?? '';
       if (name === '' || name === '.') continue;
       const id = name === '..' ? at.parent : at.directory?.raw.get(name)?.id;

@@ -82,7 +82,7 @@ interface CpioRecord {
 
 /** Yields the records of an archive, including its trailer. */
 function* records(archive: Buffer): Iterable<CpioRecord> {
-  for (let at = 0; archive.toString('latin1', at, at + magic.length) === magic; ) {
+  for (let at = 0; archive.toString('latin1', at, at + magic.length) === magic;) {
     const fields = at + magic.length;
     const field = (index: number): number =>
       Number.parseInt(archive.toString('latin1', fields + 8 * index, fields + 8 * (index + 1)), 16);

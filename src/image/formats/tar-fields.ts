@@ -51,7 +51,7 @@ export class BlockReader {
 
   async exactly(size: number): Promise<Buffer> {
     const pieces: Buffer[] = [];
-    for (let left = size; left > 0; ) {
+    for (let left = size; left > 0;) {
       const piece = await this.readSome(left);
       if (piece === undefined) throw this.truncatedError();
       pieces.push(piece);
@@ -61,7 +61,7 @@ export class BlockReader {
   }
 
   async skip(size: number): Promise<void> {
-    for (let left = size; left > 0; ) {
+    for (let left = size; left > 0;) {
       const piece = await this.readSome(left);
       if (piece === undefined) throw this.truncatedError();
       left -= piece.length;
@@ -72,7 +72,7 @@ export class BlockReader {
   async *chunks(segments: readonly Segment[], end: number): AsyncGenerator<Buffer> {
     for (const { hole, length } of segments) {
       for (let left = hole; left > 0; left -= zeros.length) yield zeros.subarray(0, Math.min(left, zeros.length));
-      for (let left = length; left > 0; ) {
+      for (let left = length; left > 0;) {
         const piece = this.offset + left <= end ? await this.readSome(left) : undefined;
         if (piece === undefined) throw this.truncatedError();
         left -= piece.length;
@@ -123,7 +123,7 @@ export function paxNumber(text: string | undefined, offset: number): number {
 export function paxRecords(bytes: Buffer, offset: number): Map<string, string> {
   const records = new Map<string, string>();
   const map: string[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const blank = bytes.indexOf(0x20, at);
     const digits = bytes.toString('latin1', at, Math.max(blank, at));
     const length = /^\d{1,7}$/.test(digits) ? Number(digits) : 0;

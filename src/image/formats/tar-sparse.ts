@@ -50,7 +50,7 @@ async function readOld(blocks: BlockReader, header: Buffer, offset: number): Pro
     }
   };
   take(header, 386, 4);
-  for (let more = header[482] !== 0; more; ) {
+  for (let more = header[482] !== 0; more;) {
     const next = await blocks.exactly(blockBytes);
     take(next, 0, 21);
     more = next[504] !== 0;
@@ -72,7 +72,7 @@ async function readLines(blocks: BlockReader, offset: number): Promise<readonly 
   const parts = [first];
   const lines = (bytes: Buffer): number => bytes.reduce((sum, byte) => sum + (byte === 0x0a ? 1 : 0), 0);
   const wanted = 1 + 2 * count;
-  for (let have = lines(first); have < wanted; ) {
+  for (let have = lines(first); have < wanted;) {
     if (parts.length * blockBytes > (wanted + 1) * maxLineLength + blockBytes)
       throw new WireError('tar.sparse', offset, 'a sparse file with a map of too many digits');
     const next = await blocks.exactly(blockBytes);

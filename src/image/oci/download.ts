@@ -46,7 +46,7 @@ export async function download(
     }
     await receive(response, blob.digest, (bytes) => {
       check.add(bytes);
-      for (let done = 0; done < bytes.length; )
+      for (let done = 0; done < bytes.length;)
         done += writeSync(fd, bytes, done, bytes.length - done, check.size - bytes.length + done);
       options.onBytes(bytes.length);
     });

@@ -34,7 +34,7 @@ const limits = { xz: ['--memlimit-decompress=256MiB'], zstd: ['--memory=256MB'],
 export async function* decompressed(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   const source = chunks[Symbol.asyncIterator]();
   const first: Uint8Array[] = [];
-  for (let have = 0; have < magicBytes; ) {
+  for (let have = 0; have < magicBytes;) {
     const { done, value } = await source.next();
     if (done === true) break;
     first.push(value);

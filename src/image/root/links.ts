@@ -7,7 +7,7 @@ export type RootFiles = ReadonlyMap<string, Pick<ManifestEntry, 'kind'> & Partia
 export function resolveFileInRoot(files: Pick<RootFiles, 'get'>, path: string): string | undefined {
   let trail: string[] = [];
   const open = path.split('/').reverse();
-  for (let hops = 0; open.length > 0 && hops < 40; ) {
+  for (let hops = 0; open.length > 0 && hops < 40;) {
     const part = open.pop() ?? '';
     if (part === '' || part === '.') continue;
     if (part === '..') {

@@ -129,7 +129,7 @@ export class RootWriter {
       for await (const chunk of content) {
         this.checkSize(this.bytes + chunk.length, this.byPath.size);
         hash.update(chunk);
-        for (let done = 0; done < chunk.length; ) done += writeSync(fd, chunk, done);
+        for (let done = 0; done < chunk.length;) done += writeSync(fd, chunk, done);
         size += chunk.length;
         this.bytes += chunk.length;
       }

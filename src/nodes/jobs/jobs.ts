@@ -176,7 +176,7 @@ async function collectJobs(options: JobsOptions): Promise<JobOverview> {
 
 async function listOf(node: Node, { ask }: JobsOptions): Promise<readonly JobListed[]> {
   const jobs: JobListed[] = [];
-  for (let more = true; more; ) {
+  for (let more = true; more;) {
     const answer = readJobList(await ask(node, { ask: 'list', from: jobs.length }, listTimeoutMs));
     jobs.push(...answer.jobs.filter(({ home }) => home === node.id));
     more = answer.more && answer.jobs.length > 0;

@@ -137,7 +137,7 @@ export function textValue(text: string): Buffer {
 /** Parses encapsulated options (43, 82, 175) up to END or a truncated one. The last duplicate wins. */
 export function subOptions(container: Buffer): ReadonlyMap<number, Buffer> {
   const found = new Map<number, Buffer>();
-  for (let at = 0; at < container.length; ) {
+  for (let at = 0; at < container.length;) {
     const code = container[at] ?? 0;
     if (code === 255) break;
     if (code === 0) {

@@ -220,7 +220,7 @@ function userClasses(value: Buffer | undefined): readonly string[] {
   if (value === undefined || value.length === 0) return noClasses;
   const raw = value.toString('latin1').replace(/\0+$/, '');
   const listed: string[] = [];
-  for (let at = 0; at < value.length; ) {
+  for (let at = 0; at < value.length;) {
     const length = value[at] ?? 0;
     if (length === 0 || at + 1 + length > value.length) return [raw];
     listed.push(value.toString('latin1', at + 1, at + 1 + length));

@@ -63,7 +63,7 @@ const discover = 1;
 
 /** Peeks at option 53, which clients send first; 0 for BOOTP or garbage. The decoder validates it later. */
 function messageType(datagram: Buffer): number {
-  for (let at = optionsAt; at + 2 < datagram.length; ) {
+  for (let at = optionsAt; at + 2 < datagram.length;) {
     const code = datagram[at];
     if (code === messageTypeOption) return datagram[at + 2] ?? 0;
     if (code === end) return 0;

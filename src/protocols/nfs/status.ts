@@ -38,8 +38,7 @@ export type ErrorStatus = Exclude<Status, 'OK'>;
 
 /** The result of a procedure: `union switch (nfsstat3 status)` in RFC 1813. */
 export type Outcome<Ok, Failed = unknown> =
-  | ({ readonly status: 'OK' } & Ok)
-  | ({ readonly status: ErrorStatus } & Failed);
+  ({ readonly status: 'OK' } & Ok) | ({ readonly status: ErrorStatus } & Failed);
 
 /** Fails a procedure with this status. Trees throw `TreeError` instead. */
 export class Refusal extends Error {

@@ -30,7 +30,7 @@ export function pacer(): Pacer {
 
   /** Sends at most `packets` packets. Returns true if the pump has more to send. */
   function share(pump: Pump, packets: number): boolean {
-    for (let sent = 0; sent < packets && left > 0; ) {
+    for (let sent = 0; sent < packets && left > 0;) {
       const bytes = pump();
       if (bytes === 0) return false;
       const cost = 1 + Math.floor(bytes / bytesPerPacket);

@@ -371,7 +371,7 @@ export class DiskReader {
   }
 
   *entries(directory: ObjectId, cookie: number): Iterable<DirectoryEntry> {
-    for (let next: number | undefined = cookie; next !== undefined; ) {
+    for (let next: number | undefined = cookie; next !== undefined;) {
       const { entries, more } = this.readEntryBatch(directory, next);
       yield* entries;
       next = more;

@@ -194,7 +194,7 @@ export class Locator {
   private descend(target: KnownObject): number {
     const chain: KnownObject[] = [];
     let fd: number | undefined;
-    for (let object = target; fd === undefined; ) {
+    for (let object = target; fd === undefined;) {
       if (chain.push(object) > maxDepth) throw staleError('the recorded directory locations form a cycle');
       const parent = object.places[0]?.parent;
       fd = parent === undefined || parent === rootId ? this.root : this.openDirectory(parent);
@@ -320,7 +320,7 @@ export class Locator {
   /** Returns as much as is known of the path of the directory where the object was last seen. */
   lastSeen(object: KnownObject): Components {
     const path: Name[] = [];
-    for (let at = object.places[0]?.parent; at !== undefined && at !== rootId && path.length < maxDepth; ) {
+    for (let at = object.places[0]?.parent; at !== undefined && at !== rootId && path.length < maxDepth;) {
       const place: EntryLocation | undefined = this.numbers.known(at)?.places[0];
       if (place !== undefined) path.unshift(place.name);
       at = place?.parent;

@@ -148,7 +148,7 @@ class PathResolver {
   }
 
   isReachable(id: ObjectId): boolean {
-    for (let at = id; at !== this.base.root; ) {
+    for (let at = id; at !== this.base.root;) {
       const place = this.place(at);
       if (place === undefined) return false;
       [at] = place;

@@ -63,7 +63,7 @@ async function tryReflink(from: Buffer, to: string): Promise<boolean> {
 /** Copies the blocks that are not all zeros. */
 async function copyChunks(from: number, to: number, size: number): Promise<void> {
   const buffer = Buffer.allocUnsafe(Math.min(chunkBytes, size));
-  for (let at = 0; at < size; ) {
+  for (let at = 0; at < size;) {
     const count = await readFullyAsync(from, buffer.subarray(0, Math.min(buffer.length, size - at)), at);
     if (count === 0) break;
     for (const [start, end] of nonZeroRanges(buffer.subarray(0, count)))

@@ -224,7 +224,7 @@ class Attribution {
     const differences = new Map<Edit, Difference>();
     for (const edit of candidates) differences.set(edit, yield* references.differenceAt(edit));
     // A link can lead to another link, and a setting can include another.
-    for (let count = -1; count !== this.taken.size; ) {
+    for (let count = -1; count !== this.taken.size;) {
       count = this.taken.size;
       for (const [edit, difference] of differences) {
         if (references.breaksLogins(difference) || this.isOfScript(edit, difference, references))

@@ -145,7 +145,7 @@ function* protectLogins(
   for (const edit of changed.filter(({ path }) => isLoginFile(path)))
     differences.set(edit, yield* references.differenceAt(edit));
   const forLogins = new Set<string>();
-  for (let count = -1; count !== forLogins.size; ) {
+  for (let count = -1; count !== forLogins.size;) {
     count = forLogins.size;
     for (const [edit, difference] of differences) {
       if (!references.breaksLogins(difference)) continue;

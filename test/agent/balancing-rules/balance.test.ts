@@ -1,5 +1,5 @@
 // Tests job and target selection, with a table per rule and property tests.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { decideMigration, demandAt, ownMachine } from '../../../src/agent/balancing-rules/balance.ts';
 import {
@@ -607,9 +607,9 @@ describe('with arbitrary node data', () => {
   });
   const situation = fc.tuple(someOwn, jobs, fc.tuple(someView(2), someView(3), someView(4)));
 
-  test('no job migrates too early, at a net cost, or to an unknown, stale or blocked node', () => {
+  test('no job migrates too early, at a net cost, or to an unknown, stale or blocked node', async () => {
     const reasons = new Set<string>();
-    fc.assert(
+    await fc.assert(
       fc.property(situation, ([some, all, views]) => {
         const self = { ...own, ...some };
         const decision = decideMigration(self, all, views, noPendingMigrations, now);
@@ -645,8 +645,8 @@ describe('with arbitrary node data', () => {
     expect([...reasons].sort()).toEqual(['bring', 'cost', 'expel', 'owner', 'slower']);
   });
 
-  test("a job's cost rises with its node's load, and is released when the job leaves", () => {
-    fc.assert(
+  test("a job's cost rises with its node's load, and is released when the job leaves", async () => {
+    await fc.assert(
       fc.property(
         fc.double({ min: 0, max: 50, noNaN: true }),
         fc.double({ min: 0.01, max: 4, noNaN: true }),

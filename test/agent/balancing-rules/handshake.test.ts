@@ -1,5 +1,5 @@
 // Tests that the migration handshake never loses or duplicates a job.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   advanceHandshake,
@@ -299,9 +299,9 @@ function settle(environment: HandshakeModel): void {
   }
 }
 
-test('every job eventually runs exactly once, despite message loss, duplication, reordering and failures', () => {
+test('every job eventually runs exactly once, despite message loss, duplication, reordering and failures', async () => {
   let moved = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer(), (seed) => {
       const environment = new HandshakeModel();
       disturb(environment, seeded(seed));

@@ -1,5 +1,5 @@
 // Tests discovery: its datagrams, and nodes that find each other in a simulated network.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   composeHello,
@@ -34,15 +34,15 @@ const hellos: fc.Arbitrary<Hello> = fc.record({
 });
 
 describe('a hello', () => {
-  test('round-trips', () => {
-    fc.assert(
+  test('round-trips', async () => {
+    await fc.assert(
       fc.property(hellos, (hello) => {
         expect(decodeHello(encodeHello(hello, key), [otherKey, key])).toEqual(hello);
       }),
     );
   });
 
-  test('is rejected with a WireError if modified, truncated, random or signed with another key', () => {
+  test('is rejected with a WireError if modified, truncated, random or signed with another key', async () => {
     const changed = fc.tuple(hellos, fc.nat(), fc.integer({ min: 1, max: 255 })).map(([hello, at, bits]) => {
       const bytes = encodeHello(hello, key);
       bytes[at % bytes.length]! ^= bits;
@@ -53,7 +53,7 @@ describe('a hello', () => {
       .tuple(hellos, fc.nat())
       .map(([hello, at]) => encodeHello(hello, key).subarray(0, at % encodeHello(hello, key).length));
     const foreign = hellos.map((hello) => encodeHello(hello, otherKey));
-    untilFuzzed(fc.oneof(changed, noise, cut, foreign), (bytes) => {
+    await untilFuzzed(fc.oneof(changed, noise, cut, foreign), (bytes) => {
       expect(() => decodeHello(bytes, [key])).toThrow(WireError);
     });
   });

@@ -280,7 +280,7 @@ describe('a client that caches', () => {
     const whole = await names('nodes/2');
     const pieces: string[] = [];
     const directory = await handle('nodes/2');
-    for (let cookie = 0; ; ) {
+    for (let cookie = 0; ;) {
       const { entries, endOfDirectory } = await environment.client.readdir(directory, cookie, 200);
       pieces.push(...entries!.map(({ name }) => name));
       if (endOfDirectory) break;

@@ -13,7 +13,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { openLocalFiles } from '../../../src/agent/mfs/local-files.ts';
 import { ownerNumber, ownerOf } from '../../../src/agent/mfs/owners.ts';
@@ -395,8 +395,8 @@ describe('mounts of a node', () => {
   });
 });
 
-test('the owner field can encode every node and mount', () => {
-  fc.assert(
+test('the owner field can encode every node and mount', async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: 0, max: 65_535 }),
       fc.integer({ min: 0, max: 32_767 }),
@@ -502,7 +502,7 @@ describe('random trees', () => {
     const root = await node(2);
     let counter = 0;
     await fc.assert(
-      fc.asyncProperty(fc.array(change, { maxLength: 25 }), async (changes) => {
+      fc.property(fc.array(change, { maxLength: 25 }), async (changes) => {
         for (const name of readdirSync(there())) rmSync(there(name), { recursive: true });
         for (const each of changes) {
           await apply(root, each);

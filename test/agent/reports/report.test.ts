@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { backOff, Reporter } from '../../../src/agent/reports/report.ts';
 import type { AgentReport } from '../../../src/cluster/messages/server/report.ts';
@@ -21,8 +21,8 @@ describe('the backoff after failure', () => {
     expect(backOff(failures, 5000, 1)).toBe(most / 2);
   });
 
-  test('stays between a tenth of the report interval and six intervals', () => {
-    fc.assert(
+  test('stays between a tenth of the report interval and six intervals', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 10_000 }),
         fc.integer({ min: 1, max: 3_600_000 }),

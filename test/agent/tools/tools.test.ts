@@ -1,6 +1,6 @@
 // Tests the tools' stdout, stderr, exit status and effects on /hpc. Golden file: test/golden/tools.txt.
 import { readFileSync, writeFileSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { allNodes, openHpc } from '../../../src/agent/tools/hpc.ts';
 import { migrate } from '../../../src/agent/tools/migrate.ts';
@@ -241,7 +241,7 @@ describe('mosctl', () => {
       fc.string({ maxLength: 8 }),
     );
     await fc.assert(
-      fc.asyncProperty(fc.array(word, { maxLength: 3 }), async (words) => {
+      fc.property(fc.array(word, { maxLength: 3 }), async (words) => {
         const { status, out, complaint: errorText } = await environment.run(mosctl, ...words);
         expect([0, 1, 2]).toContain(status);
         expect(status === 2 ? errorText : out + String(status)).not.toBe('');

@@ -2,7 +2,7 @@
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, expect, test, vi } from 'vitest';
 import * as asyncFs from '../../../src/base/disk/async-fs.ts';
 import { Journal, readJournal } from '../../../src/base/journal/journal.ts';
@@ -43,7 +43,7 @@ test('a power cut may keep any of the unsynced sectors: the journal opens with i
   vi.spyOn(process, 'emitWarning').mockReturnValue();
   const lines = fc.array(fc.oneof(fc.nat(700), fc.nat(40_000)), { minLength: 1, maxLength: 5 });
   await fc.assert(
-    fc.asyncProperty(lines, lines, fc.infiniteStream(fc.nat()), async (synced, unsynced, choices) => {
+    fc.property(lines, lines, fc.iterator(fc.nat(), { minLength: Infinity }), async (synced, unsynced, choices) => {
       const { path, journal } = await busyJournal();
       const all = [first, ...[...synced, ...unsynced].map((length, index) => String(index).padEnd(length, 'y'))];
       for (const line of all.slice(1, 1 + synced.length))
@@ -52,7 +52,7 @@ test('a power cut may keep any of the unsynced sectors: the journal opens with i
       for (const line of all.slice(1 + synced.length))
         versions.push(await journal.appendAsync([line]).then(() => readFileSync(path)));
       await journal.close();
-      const pick = () => versions[choices.next().value % versions.length]!;
+      const pick = () => versions[choices.next().value! % versions.length]!;
       const left = Buffer.alloc(pick().length);
       for (let at = 0; at < left.length; at += sectorBytes)
         pick()

@@ -2,7 +2,7 @@
 import { mkdtempSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, expect, test, vi } from 'vitest';
 import * as asyncFs from '../../../src/base/disk/async-fs.ts';
 import { Journal, readJournal, replayUndamaged } from '../../../src/base/journal/journal.ts';
@@ -25,7 +25,7 @@ test('a hole among unsynced lines ends the journal, which keeps every line befor
   const line = fc.oneof(fc.nat(600), fc.nat(70_000)).map((length) => 'x'.repeat(length));
   const batches = fc.array(fc.array(line, { minLength: 1, maxLength: 4 }), { minLength: 1, maxLength: 3 });
   await fc.assert(
-    fc.asyncProperty(batches, batches, fc.nat(), async (synced, unsynced, place) => {
+    fc.property(batches, batches, fc.nat(), async (synced, unsynced, place) => {
       const path = newPath();
       const journal = open(path);
       for (const batch of synced) await journal.appendAsync(batch).then(() => journal.stable());

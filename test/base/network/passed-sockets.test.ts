@@ -1,6 +1,6 @@
 // Tests how sockets passed by systemd are identified and claimed.
 import { endianness } from 'node:os';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
 import { ipv4, ipv4Any } from '../../../src/base/addresses.ts';
 import {
@@ -36,8 +36,8 @@ describe.runIf(endianness() === 'LE')('the tables of /proc/net', () => {
     expect([...boundSockets(() => table + row('0100007F:0051', 21)).keys()]).toEqual(['21']);
   });
 
-  it('never crash the parser', () => {
-    fc.assert(
+  it('never crash the parser', async () => {
+    await fc.assert(
       fc.property(fc.string(), (text) => boundSockets(() => text) instanceof Map),
       { numRuns: 200 },
     );

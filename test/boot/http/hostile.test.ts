@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { assertInTime } from '../../support/fuzz.ts';
 import { type Environment, head, startEnvironment } from './fixture.ts';
@@ -167,7 +167,7 @@ it('no request crashes the server: each gets a response or a closed connection',
     ),
   });
   await assertInTime(
-    fc.asyncProperty(mutation, async ({ seed, cuts }) => {
+    fc.property(mutation, async ({ seed, cuts }) => {
       let text = seed;
       for (const { at, drop, put } of cuts) {
         const place = Math.floor(at * text.length);

@@ -1,5 +1,5 @@
 // Tests responses to range and conditional requests (RFC 9110 sections 13 and 14).
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { select } from '../../../src/boot/http/ranges.ts';
 
@@ -35,8 +35,8 @@ describe('a range', () => {
     expect(select('GET', { range }, { ...file, size: 0 })).toEqual({ status: 416 });
   });
 
-  it('stays within the file for any request', () => {
-    fc.assert(
+  it('stays within the file for any request', async () => {
+    await fc.assert(
       fc.property(fc.nat(2000), fc.option(fc.nat(3000)), fc.option(fc.nat(3000)), (size, from, to) => {
         const selection = select('GET', { range: `bytes=${from ?? ''}-${to ?? ''}` }, { ...file, size });
         if (selection.status !== 206) return;

@@ -1,5 +1,5 @@
 // Tests that request paths are parsed as clients intend and never escape the root.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { requestTarget } from '../../../src/boot/http/request-target.ts';
 
@@ -40,9 +40,9 @@ describe('a request target', () => {
     expect(requestTarget('/plan?mac=52%3A54&x=a+b&x=c?d')?.query.getAll('x')).toEqual(['a b', 'c?d']);
   });
 
-  it('never escapes the root', () => {
+  it('never escapes the root', async () => {
     const piece = fc.constantFrom('/', '..', '.', '%2e', '%2F', '%', '%25', 'a', '%c3', '?', '#', '\\', '//');
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(piece, { maxLength: 12 }), (pieces) => {
         const path = requestTarget(pieces.join(''))?.path;
         if (path === undefined) return;

@@ -1,6 +1,6 @@
 // Tests the roff output and escaping of manual pages.
 import { Command, Option } from 'commander';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { escapeRoff, manPages } from '../../../src/cli/help/man-page.ts';
 
@@ -56,8 +56,8 @@ error; standard error gives the reason and usually a hint
   expect(manPages(program, '1.2.3')[1]?.text).toContain('.BR farm (1),\n.BR farm\\-node\\-set (1)');
 });
 
-it('manual pages escape everything that roff would take for a request', () => {
-  fc.assert(
+it('manual pages escape everything that roff would take for a request', async () => {
+  await fc.assert(
     fc.property(fc.string(), (text) => {
       const line = escapeRoff(text);
       expect(line).not.toMatch(/^[.']|\n/);

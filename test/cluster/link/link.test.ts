@@ -4,7 +4,7 @@ import { connect } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import type { TLSSocket } from 'node:tls';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { type Ipv4, ipv4 } from '../../../src/base/addresses.ts';
 import { duplexPair } from '../../../src/base/duplex-pair.ts';
@@ -327,8 +327,8 @@ describe('hostile peers', () => {
     expect(await ask(one, 2)).toContain('text');
   });
 
-  test('arbitrary bytes yield a frame, a partial frame or a WireError', () => {
-    fc.assert(
+  test('arbitrary bytes yield a frame, a partial frame or a WireError', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 64 }), (bytes) => {
         try {
           decodeFrame(Buffer.from(bytes));
@@ -336,9 +336,9 @@ describe('hostile peers', () => {
           expect(error).toBeInstanceOf(WireError);
         }
       }),
-      { interruptAfterTimeLimit: 500 },
+      { plugins: [fc.interruptAfterTimeLimit(500)] },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.json(), fc.uint8Array({ maxLength: 9 }), (text, rest) => {
         const value: unknown = JSON.parse(text);
         expect(decodeFrame(Buffer.concat([encodeFrame(value), rest]))).toEqual({ value, rest: Buffer.from(rest) });
@@ -348,7 +348,7 @@ describe('hostile peers', () => {
         );
         expect(pieces.flat()).toEqual([value, [value]]);
       }),
-      { interruptAfterTimeLimit: 500 },
+      { plugins: [fc.interruptAfterTimeLimit(500)] },
     );
   });
 });

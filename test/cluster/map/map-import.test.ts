@@ -1,5 +1,5 @@
 // Tests importing other map formats, and the canonical form of a map.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ipv4FromNumber } from '../../../src/base/addresses.ts';
 import { FarmError } from '../../../src/base/errors.ts';
@@ -39,7 +39,7 @@ describe('the canonical text', () => {
       fc.array(fc.tuple(fc.integer({ min: 1, max: 4 }), fc.integer({ min: 0, max: 2 }), fc.boolean(), fc.boolean()), {
         maxLength: 20,
       }),
-      fc.infiniteStream(fc.nat()),
+      fc.iterator(fc.nat(), { minLength: Infinity }),
     )
     .map(([blocks, salt]) => {
       let id = 1;
@@ -58,8 +58,8 @@ describe('the canonical text', () => {
         .join('\n');
     });
 
-  test('is equivalent to the map, and is idempotent', () => {
-    fc.assert(
+  test('is equivalent to the map, and is idempotent', async () => {
+    await fc.assert(
       fc.property(maps, (text) => {
         const once = canonical(text);
         expect(canonical(once)).toBe(once);
@@ -105,12 +105,12 @@ describe('importing', () => {
     expect(() => importMap(text)).toThrow(expect.objectContaining({ code, message }));
   });
 
-  test('either rejects its input or returns canonical text', () => {
+  test('either rejects its input or returns canonical text', async () => {
     const word = fc.oneof(
       fc.constantFrom('1', '2', '10.0.0.1', '10.0.0.9', 'n1', 'ALIAS', 'o', 'p', 'op', '#', '\n', '\n', 'part=1'),
       fc.string({ maxLength: 4 }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(word, { maxLength: 12 }), (words) => {
         try {
           const { text } = importMap(words.join(' '));

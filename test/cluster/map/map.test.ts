@@ -1,5 +1,5 @@
 // Tests the openmosix.map grammar with samples from old documentation, and that maps round-trip.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type Ipv4, ipv4FromNumber, ipv4Number } from '../../../src/base/addresses.ts';
 import { FarmError } from '../../../src/base/errors.ts';
@@ -235,8 +235,8 @@ describe('formatting', () => {
       });
     });
 
-  test('is the inverse of parsing, whatever the order', () => {
-    fc.assert(
+  test('is the inverse of parsing, whatever the order', async () => {
+    await fc.assert(
       fc.property(distinctNodes, fc.string(), (list, header) => {
         const text = formatMap(list, header.replace(/[\r\n]/g, ' '));
         expect(formatMap([...list].reverse(), header.replace(/[\r\n]/g, ' '))).toBe(text);
@@ -246,8 +246,8 @@ describe('formatting', () => {
     );
   });
 
-  test('merges all adjacent ranges', () => {
-    fc.assert(
+  test('merges all adjacent ranges', async () => {
+    await fc.assert(
       fc.property(distinctNodes, (list) => {
         const { entries } = parseMap(formatMap(list, ''));
         for (const [i, entry] of entries.entries()) {
@@ -263,12 +263,12 @@ describe('formatting', () => {
   });
 });
 
-test('any input is either parsed or rejected with a FarmError', () => {
+test('any input is either parsed or rejected with a FarmError', async () => {
   const word = fc.oneof(
     fc.constantFrom('1', '2', '65535', '10.0.0.1', '10.0.0.2', 'n1', 'ALIAS', '0', '#', ' ', '\t', '\n', '\r\n'),
     fc.string(),
   );
-  untilFuzzed(fc.array(word, { maxLength: 30 }), (words) => {
+  await untilFuzzed(fc.array(word, { maxLength: 30 }), (words) => {
     try {
       parseMap(words.join(' '));
     } catch (error) {

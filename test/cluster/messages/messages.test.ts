@@ -1,7 +1,7 @@
 // Agent messages and handover records either round-trip or are rejected with a WireError.
 
 import { deserialize, serialize } from 'node:v8';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { readHomeStreams, readSavedStreams } from '../../../src/agent/jobs/self-contained/job/saved-streams.ts';
 import { readFilesHeader } from '../../../src/agent/messages/files.ts';
@@ -162,22 +162,25 @@ describe('a message', () => {
     expect(read(sent(value))).toEqual(value);
   });
 
-  test.each(codecs)('%s with an arbitrary value is parsed or rejected with a known error', (_name, read, value) => {
-    const paths = [...pathsOf(sent(value))];
-    fc.assert(
-      fc.property(fc.nat(paths.length - 1), fc.jsonValue(), (which, other) => {
-        const changed = replaced(sent(value), paths[which] ?? [], other);
-        try {
-          read(changed);
-        } catch (error) {
-          expect(error instanceof WireError || (error instanceof FarmError && error.code === 'link.refused')).toBe(
-            true,
-          );
-        }
-      }),
-      { numRuns: 150 },
-    );
-  });
+  test.each(codecs)(
+    '%s with an arbitrary value is parsed or rejected with a known error',
+    async (_name, read, value) => {
+      const paths = [...pathsOf(sent(value))];
+      await fc.assert(
+        fc.property(fc.nat(paths.length - 1), fc.jsonValue(), (which, other) => {
+          const changed = replaced(sent(value), paths[which] ?? [], other);
+          try {
+            read(changed);
+          } catch (error) {
+            expect(error instanceof WireError || (error instanceof FarmError && error.code === 'link.refused')).toBe(
+              true,
+            );
+          }
+        }),
+        { numRuns: 150 },
+      );
+    },
+  );
 
   test.each([
     ['an id of another home', { id: '2-100-77' }],

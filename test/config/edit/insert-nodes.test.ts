@@ -1,6 +1,6 @@
 // Tests that inserting nodes into farm.yaml changes no other text, and that the fast parser agrees with the YAML
 // parser.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { ipv4, type Mac } from '../../../src/base/addresses.ts';
@@ -73,8 +73,8 @@ const entries = fc.integer({ min: 1, max: 3 }).map((count) =>
 );
 
 describe('a new node in the text of farm.yaml', () => {
-  it('leaves all other text unchanged', () => {
-    fc.assert(
+  it('leaves all other text unchanged', async () => {
+    await fc.assert(
       fc.property(file, entries, (before, added) => {
         const after = insertNodes(before, added);
         const rest = after.replace(/(?:\r?\n +|, )new\d: \{ [^{}]*\}/g, '');
@@ -93,8 +93,8 @@ describe('a new node in the text of farm.yaml', () => {
     );
   });
 
-  it('is added to the existing nodes', () => {
-    fc.assert(
+  it('is added to the existing nodes', async () => {
+    await fc.assert(
       fc.property(file, entries, (before, added) => {
         const known = parseFarm(before, '/f').nodes.map(({ name, id, mac, address }) => ({ name, id, mac, address }));
         const now = parseFarm(insertNodes(before, added), '/f').nodes.map(({ name, id, mac, address }) => ({
@@ -111,9 +111,9 @@ describe('a new node in the text of farm.yaml', () => {
 });
 
 describe('nodes from the fast parser', () => {
-  it('match the YAML parser, or fall back to it', () => {
+  it('match the YAML parser, or fall back to it', async () => {
     let quick = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(file, (text) => {
         const lines = readNodeLines(text);
         if (lines === undefined) return;
@@ -126,7 +126,7 @@ describe('nodes from the fast parser', () => {
     expect(quick).toBeGreaterThan(0);
   });
 
-  it("match the YAML parser's for any line content", () => {
+  it("match the YAML parser's for any line content", async () => {
     const word = fc.oneof(
       fc.constantFrom(
         '1',
@@ -170,7 +170,7 @@ describe('nodes from the fast parser', () => {
     const line = fc
       .tuple(name, fc.array(fc.tuple(key, word), { maxLength: 3 }), fc.constantFrom('', ' # c', '#c', ' x'))
       .map(([of, fields, end]) => `  ${of}: { ${fields.map(([k, v]) => `${k}: ${v}`).join(', ')} }${end}`);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(line, { minLength: 1, maxLength: 3 }), (content) => {
         const text = `name: lab\nnodes:\n${content.join('\n')}\nend: 1\n`;
         const lines = readNodeLines(text);

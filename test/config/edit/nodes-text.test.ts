@@ -1,5 +1,5 @@
 // Editing nodes in farm.yaml preserves all other text.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import {
@@ -146,8 +146,8 @@ describe('any series of edits', () => {
     key: fc.constantFrom('image', 'boot', 'id', 'tags'),
     value: fc.constantFrom<unknown>('a', 'local', 9, ['x', 'y'], undefined),
   });
-  it('gives the nodes that a YAML parser reads, and keeps all comments', () => {
-    fc.assert(
+  it('gives the nodes that a YAML parser reads, and keeps all comments', async () => {
+    await fc.assert(
       fc.property(
         fc.array(edit, { maxLength: 6 }),
         fc.constantFrom(quick, quick.replaceAll('\n', '\r\n')),

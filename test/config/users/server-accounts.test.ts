@@ -3,7 +3,7 @@
 import { mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
 import { FarmError } from '../../../src/base/errors.ts';
 import { builtinOverlays } from '../../../src/cli/package.ts';
@@ -138,7 +138,7 @@ describe("the server's accounts", () => {
     });
   });
 
-  it('have only names, ids and paths valid in farm.yaml, whatever the files contain', () => {
+  it('have only names, ids and paths valid in farm.yaml, whatever the files contain', async () => {
     const field = fc.oneof(
       fc.constantFrom('ann', 'x', '1000', '1001', '2000', '/home/a', '/bin/sh', '', '-1', '1e3'),
       fc.string({ maxLength: 8 }),
@@ -146,7 +146,7 @@ describe("the server's accounts", () => {
     const file = fc
       .array(fc.array(field, { minLength: 1, maxLength: 9 }).map((parts) => parts.join(':')))
       .map((lines) => lines.join('\n'));
-    fc.assert(
+    await fc.assert(
       fc.property(file, file, file, (...[passwdText, groupText, shadowText]) => {
         const { users, groups } = serverAccounts(
           { ...people, passwords: true },

@@ -1,5 +1,5 @@
 // Compares the fast path for one-line users with the YAML parser.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { parseFarm } from '../../../src/config/config.ts';
@@ -7,7 +7,7 @@ import { takeUserLines, userLineValues } from '../../../src/config/users/user-li
 
 const head = 'name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\n';
 
-it('a line is read as the YAML parser reads it, or is left to it', () => {
+it('a line is read as the YAML parser reads it, or is left to it', async () => {
   const pieces = [...'aZé0179 .-_/#:,"[]{}\\', 'true', 'Null', '2031-08-01', '"x, y"', '[a, "b"]', ' }', ', b: '];
   const value = fc.array(fc.constantFrom(...pieces), { minLength: 1, maxLength: 3 }).map((parts) => parts.join(''));
   let taken = 0;
@@ -18,7 +18,7 @@ it('a line is read as the YAML parser reads it, or is left to it', () => {
     taken++;
     expect(values).toEqual(parse(line).ann);
   });
-  fc.assert(property, { seed: 1, numRuns: 5000 });
+  await fc.assert(property, { seed: 1, numRuns: 5000 });
   expect(taken).toBeGreaterThan(500);
 });
 

@@ -1,5 +1,5 @@
 // Tests the rules of a roll-out on a simulated farm with a virtual clock, in examples and with random events.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { maxBatchSize, maxMisses } from '../../../src/features/rollout/batches.ts';
 import { begin, cancel, holdBackMs, rejectedVersions } from '../../../src/features/rollout/rules.ts';
@@ -248,8 +248,8 @@ describe('with random events', () => {
     farm.run(hour);
   }
 
-  it('a good version never stops, and becomes current', () => {
-    fc.assert(
+  it('a good version never stops, and becomes current', async () => {
+    await fc.assert(
       fc.property(farms, events, ({ count, hasSlurm }, all) => {
         const farm = new SimulatedFarm(count, { hasSlurm });
         play(farm, all);
@@ -263,8 +263,8 @@ describe('with random events', () => {
     );
   }, 120_000);
 
-  it('after a cancel or a plain build, no node restarts, stays drained, or boots the version', () => {
-    fc.assert(
+  it('after a cancel or a plain build, no node restarts, stays drained, or boots the version', async () => {
+    await fc.assert(
       fc.property(farms, events, fc.boolean(), events, ({ count, hasSlurm }, first, isCancel, second) => {
         const farm = new SimulatedFarm(count, { hasSlurm });
         play(farm, first);
@@ -281,9 +281,9 @@ describe('with random events', () => {
     );
   }, 120_000);
 
-  it('a version that fails everywhere never becomes current, and reaches one node', () => {
+  it('a version that fails everywhere never becomes current, and reaches one node', async () => {
     const faults = fc.constantFrom<Fault>('unit', 'fallback', 'dead');
-    fc.assert(
+    await fc.assert(
       fc.property(farms, faults, events, ({ count, hasSlurm }, fault, all) => {
         const farm = new SimulatedFarm(count, { hasSlurm, fault });
         play(farm, all);

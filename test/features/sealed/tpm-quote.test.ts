@@ -1,6 +1,6 @@
 // Tests the verification of TPM quotes: one recorded from swtpm, and others signed here.
 import { createHash, generateKeyPairSync, sign } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { verifyQuote } from '../../../src/features/sealed/tpm-quote.ts';
 
@@ -37,9 +37,9 @@ test('a real quote gives the fingerprint of its key, with or without a newline',
   expect(verifyQuote(`${recorded}\n`, data)).toBe(recordedFingerprint);
 });
 
-test('a quote is valid for exactly its own data', () => {
+test('a quote is valid for exactly its own data', async () => {
   const bytes = fc.uint8Array({ maxLength: 64 }).map((array) => Buffer.from(array));
-  fc.assert(
+  await fc.assert(
     fc.property(bytes, bytes, (extraData, other) => {
       const line = signedLine({ extraData });
       expect(verifyQuote(line, extraData)).toBe(fingerprint);
@@ -82,10 +82,10 @@ test('a quote is refused if any character is changed, or any field is cut short'
   }
 });
 
-test('arbitrary text is refused without an exception, also inside a quote', () => {
+test('arbitrary text is refused without an exception, also inside a quote', async () => {
   const hex = fc.uint8Array().map((array) => Buffer.from(array).toString('hex'));
   const text = fc.oneof(hex, fc.string({ unit: 'binary' }));
-  fc.assert(
+  await fc.assert(
     fc.property(text, fc.nat(recorded.length), fc.nat(80), (inserted, start, removed) => {
       const line = recorded.slice(0, start) + inserted + recorded.slice(start + removed);
       fc.pre(line !== recorded && line !== `${recorded}\n`);

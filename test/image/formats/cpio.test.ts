@@ -1,6 +1,6 @@
 // Tests the initramfs archive writer, including against GNU cpio.
 import { execFileSync, spawnSync } from 'node:child_process';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type CpioEntry, cpioFile, encodeCpio } from '../../../src/image/formats/cpio.ts';
 
@@ -17,7 +17,7 @@ const hasCpio = spawnSync('cpio', ['--version']).error === undefined;
 /** An independent newc parser, based on the kernel's buffer-format.rst. */
 function readNewc(archive: Buffer) {
   const records: { path: string; fields: number[]; data: Buffer }[] = [];
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     expect(archive.toString('latin1', at, at + 6)).toBe('070701');
     const fields = Array.from({ length: 13 }, (_, i) =>
       Number.parseInt(archive.toString('latin1', at + 6 + 8 * i, at + 14 + 8 * i), 16),
@@ -43,8 +43,8 @@ const files = fc.uniqueArray(
 );
 
 describe('an initramfs archive', () => {
-  test('returns every file, aligned to four bytes and padded to a block', () => {
-    fc.assert(
+  test('returns every file, aligned to four bytes and padded to a block', async () => {
+    await fc.assert(
       fc.property(files, (list) => {
         const archive = encodeCpio(list.map((file) => ({ ...file, kind: 'file' })));
         const { records, rest } = readNewc(archive);
@@ -59,8 +59,8 @@ describe('an initramfs archive', () => {
     );
   });
 
-  test('returns any of its files by path', () => {
-    fc.assert(
+  test('returns any of its files by path', async () => {
+    await fc.assert(
       fc.property(files, (list) => {
         const archive = encodeCpio(list.map((file) => ({ ...file, kind: 'file' })));
         for (const { path, data } of list) expect(cpioFile(archive, path)?.equals(data)).toBe(true);
@@ -69,8 +69,8 @@ describe('an initramfs archive', () => {
     );
   });
 
-  test('is the same, byte for byte, whatever the order of the entries', () => {
-    fc.assert(
+  test('is the same, byte for byte, whatever the order of the entries', async () => {
+    await fc.assert(
       fc.property(fc.shuffledSubarray([...sample], { minLength: sample.length }), (entries) =>
         encodeCpio(entries, 1).equals(encodeCpio(sample, 1)),
       ),

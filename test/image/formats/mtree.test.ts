@@ -1,6 +1,6 @@
 // Tests the image manifest (mtree), including against bsdtar.
 import { execFileSync, spawnSync } from 'node:child_process';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { WireError } from '../../../src/base/errors.ts';
 import { formatMtree, type ManifestEntry, parseMtree } from '../../../src/image/formats/mtree.ts';
@@ -56,12 +56,12 @@ describe('the image manifest', () => {
     expect(parseMtree(formatMtree(sample))).toEqual(sample);
   });
 
-  test('supports arbitrary bytes in names and link targets', () => {
+  test('supports arbitrary bytes in names and link targets', async () => {
     const byteString = fc
       .uint8Array({ minLength: 1, maxLength: 30 })
       .map((bytes) => Buffer.from(bytes).toString('latin1'));
     const name = byteString.filter((text) => !/[/\0]/.test(text) && text !== '.' && text !== '..');
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uniqueArray(fc.tuple(name, byteString), { selector: ([path]) => path, maxLength: 5 }), (links) => {
         const entries = links.map(
           ([path, target]): ManifestEntry => ({
@@ -80,12 +80,12 @@ describe('the image manifest', () => {
     );
   });
 
-  test('is independent of entry order, and lists directories before their contents', () => {
+  test('is independent of entry order, and lists directories before their contents', async () => {
     const tree = ['a', 'a b', 'a-b', 'a.b', 'a/b', 'a/b/c', 'a/b.c', 'aa'].map(
       (path): ManifestEntry => ({ ...plain, path, kind: 'directory', sha256: undefined }),
     );
     const expected = ['a', 'a/b', 'a/b/c', 'a/b.c', 'a b', 'a-b', 'a.b', 'aa'];
-    fc.assert(
+    await fc.assert(
       fc.property(fc.shuffledSubarray(tree, { minLength: tree.length }), (entries) => {
         expect(parseMtree(formatMtree(entries)).map(({ path }) => path)).toEqual(expected);
       }),
@@ -125,7 +125,7 @@ describe('the image manifest', () => {
     expect(read).toThrow(expect.objectContaining({ code, offset: 7 }));
   });
 
-  test('either reads a text or refuses it with a WireError', () => {
+  test('either reads a text or refuses it with a WireError', async () => {
     const word = fc.constantFrom(
       './a',
       '.',
@@ -148,7 +148,7 @@ describe('the image manifest', () => {
     const text = fc
       .array(fc.oneof(word, fc.string({ maxLength: 6 })), { maxLength: 12 })
       .map((parts) => parts.join(' '));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(text, { maxLength: 5 }), (lines) => {
         try {
           parseMtree(Buffer.from(lines.join('\n')));

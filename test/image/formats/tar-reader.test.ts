@@ -14,7 +14,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { WireError } from '../../../src/base/errors.ts';
 import { type TarEntry, tarEnd, tarHead, tarPadding } from '../../../src/image/formats/tar.ts';
@@ -167,15 +167,11 @@ describe('the reader', () => {
     );
     expect(whole[1]?.attributes).toEqual(new Map([['security.capability', capability]]));
     await fc.assert(
-      fc.asyncProperty(
-        fc.array(fc.integer({ min: 0, max: 3000 }), { maxLength: 20 }),
-        fc.boolean(),
-        async (cuts, skip) => {
-          const again = await read(bytes, cuts, skip);
-          expect(again.map(({ data: _, ...member }) => member)).toEqual(whole.map(({ data: _, ...member }) => member));
-          if (!skip) expect(again.map(({ data }) => data.toString())).toEqual(whole.map(({ data }) => data.toString()));
-        },
-      ),
+      fc.property(fc.array(fc.integer({ min: 0, max: 3000 }), { maxLength: 20 }), fc.boolean(), async (cuts, skip) => {
+        const again = await read(bytes, cuts, skip);
+        expect(again.map(({ data: _, ...member }) => member)).toEqual(whole.map(({ data: _, ...member }) => member));
+        if (!skip) expect(again.map(({ data }) => data.toString())).toEqual(whole.map(({ data }) => data.toString()));
+      }),
       { numRuns: 50 },
     );
   });
@@ -241,9 +237,9 @@ describe('the reader', () => {
     const seed = archive(entries);
     const end = performance.now() + 500;
     let runs = 0;
-    const random = fc.sample(
+    const random = await fc.sample(
       fc.tuple(fc.nat(seed.length - 1), fc.nat(255), fc.nat(seed.length - 1), fc.nat(255)),
-      3000,
+      { numRuns: 3000 },
     );
     for (const [at, byte, second, other] of random) {
       if (performance.now() > end) break;

@@ -1,7 +1,7 @@
 // Tests the tar writer: tar-stream, GNU tar and farm's own reader read its archives.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { Readable } from 'node:stream';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { extract } from 'tar-stream';
 import { describe, expect, test } from 'vitest';
 import { type TarEntry, tarEnd, tarHead, tarPadding } from '../../../src/image/formats/tar.ts';
@@ -92,7 +92,7 @@ describe('a tar written by farm', () => {
 describe('extended attributes', () => {
   test('are read back with the same bytes, whatever their length', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.dictionary(fc.stringMatching(/^user\.[a-z]{1,20}$/), fc.uint8Array({ maxLength: 1200 })),
         async (values) => {
           const attributes = new Map(Object.entries(values).map(([name, value]) => [name, Buffer.from(value)]));

@@ -15,7 +15,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { FarmError } from '../../../src/base/errors.ts';
 import { type Descriptor, readConfig, readManifest } from '../../../src/image/oci/documents.ts';
@@ -151,7 +151,8 @@ describe('an OCI layout', () => {
     });
     writeFileSync(join(top, 'witness'), 'unchanged');
     const end = performance.now() + 700;
-    for (const layers of fc.sample(fc.array(fc.array(entry, { maxLength: 6 }), { minLength: 1, maxLength: 3 }), 300)) {
+    const image = fc.array(fc.array(entry, { maxLength: 6 }), { minLength: 1, maxLength: 3 });
+    for (const layers of await fc.sample(image, { numRuns: 300 })) {
       if (performance.now() > end) break;
       const tars = layers.map((entries) =>
         layerTar(
@@ -335,8 +336,8 @@ describe('a document', () => {
     expect(() => readManifest(bytes, 'x')).toThrow(message);
   });
 
-  it('with arbitrary JSON is parsed or rejected', () => {
-    fc.assert(
+  it('with arbitrary JSON is parsed or rejected', async () => {
+    await fc.assert(
       fc.property(fc.jsonValue(), (value) => {
         for (const read of [readManifest, readConfig])
           expect(() => read(Buffer.from(JSON.stringify(value)), 'x')).toThrow(FarmError);

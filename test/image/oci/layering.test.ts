@@ -1,5 +1,5 @@
 // Tests how layers become one root: cases of the specification, hostile layers, and a comparison with a simple model.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { TarMember } from '../../../src/image/formats/tar-reader.ts';
 import { accountMember, applyLayer, emptyRoot, namesOf } from '../../../src/image/oci/layering.ts';
@@ -139,8 +139,8 @@ describe('layers', () => {
   const paths = fc.array(fc.constantFrom('a', 'b', 'c'), { minLength: 1, maxLength: 3 });
   const kinds = fc.constantFrom('file', 'directory', 'remove', 'empty');
 
-  it('yield the same files as applying the changes to a file system', () => {
-    fc.assert(
+  it('yield the same files as applying the changes to a file system', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(kinds, paths), { maxLength: 30 }), (changes) => {
         const root = emptyRoot();
         let model: Model = new Set();

@@ -1,5 +1,5 @@
 // Tests parsing of image references, platforms, auth challenges and credentials.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { FarmError } from '../../../src/base/errors.ts';
 import { readChallenge, readToken, tokenUrl } from '../../../src/image/oci/challenge.ts';
@@ -48,8 +48,8 @@ describe('a reference', () => {
     expect(() => parseReference(text)).toThrow(FarmError);
   });
 
-  it('either yields a URL path within its repository or is refused', () => {
-    fc.assert(
+  it('either yields a URL path within its repository or is refused', async () => {
+    await fc.assert(
       fc.property(fc.stringMatching(/^[a-zA-Z0-9./:@_\-%?#]{0,60}$/), (text) => {
         try {
           const { domain, repository, tag } = parseReference(text);
@@ -102,8 +102,8 @@ describe('a challenge', () => {
     expect(tokenUrl({ scheme: 'bearer', realm: 'nowhere', service: undefined, scope: undefined }, 'x')).toBeUndefined();
   });
 
-  it('is parsed quickly for any input', () => {
-    fc.assert(fc.property(fc.string({ maxLength: 300 }), (text) => void readChallenge(text)));
+  it('is parsed quickly for any input', async () => {
+    await fc.assert(fc.property(fc.string({ maxLength: 300 }), (text) => void readChallenge(text)));
     expect(readChallenge(`Bearer realm="${'\\'.repeat(100_000)}`)).toMatchObject({ realm: '' });
   });
 

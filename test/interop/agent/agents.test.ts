@@ -76,7 +76,7 @@ afterAll(async () => {
   place.remove();
 });
 
-describe.sequential('three agents', () => {
+describe('three agents', () => {
   test('see each other alive and report to the server', async () => {
     for (const id of [1, 2, 3]) start(id);
     for (const id of [1, 2, 3]) {

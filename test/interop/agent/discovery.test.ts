@@ -73,7 +73,7 @@ afterAll(() => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-describe.sequential('agents without a map', () => {
+describe('agents without a map', () => {
   test('find each other and a late joiner by multicast, without restarts', async () => {
     start(1);
     start(2);

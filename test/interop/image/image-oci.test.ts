@@ -233,7 +233,7 @@ async function registry(more: string): Promise<string> {
   const child = spawn('docker-registry', ['serve', at(`registry-${port}.yml`)], { stdio: 'ignore' });
   servers.push(child);
   const end = Date.now() + 20_000;
-  for (let up = false; !up; ) {
+  for (let up = false; !up;) {
     up = await fetch(`http://127.0.0.1:${port}/v2/`).then(
       () => true,
       () => false,

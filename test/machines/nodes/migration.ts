@@ -78,7 +78,7 @@ export function migrationWorks(nodes: () => ThreeNodes): void {
         const loop = `mosrun awk 'BEGIN { ${rounds} }' > /run/awk.$n & LOOPS="$LOOPS $!"`;
         await n1(`rm -f /run/enough; LOOPS=; for n in 1 2 3 4 5 6 7 8 9 10; do ${loop}; done; echo begun`);
         const nodes = new Set<string>();
-        for (const end = Date.now() + 480_000; Date.now() < end && nodes.size < 3; ) {
+        for (const end = Date.now() + 480_000; Date.now() < end && nodes.size < 3;) {
           const words = (await n1('sleep 3; cat /hpc/jobs/*/where 2>/dev/null; true', 300))
             .split('\n')
             .filter((word) => /^\d+$/.test(word));

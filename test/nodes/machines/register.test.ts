@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it, test, vi } from 'vitest';
 import { ipv4, type Mac, mac } from '../../../src/base/addresses.ts';
 import { loadFarm } from '../../../src/config/config.ts';
@@ -148,13 +148,13 @@ describe('registration', () => {
     expect(ends([1, seen(1)], [2, seen(2)], [3, { kind: 'tick' }], [90_000, { kind: 'tick' }])).toEqual(['limit 2']);
   });
 
-  it('never accepts more machines than its limit, and none twice, for any series of events', () => {
+  it('never accepts more machines than its limit, and none twice, for any series of events', async () => {
     const event = fc.oneof(
       fc.nat(9).map((number) => seen(number)),
       fc.constant<RegisterEvent>({ kind: 'tick' }),
       fc.constant(published(policy)),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.tuple(fc.integer({ min: -100_000, max: 100_000 }), event), { maxLength: 40 }),
         (events) => {

@@ -2,7 +2,7 @@
 // same ones.
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { FarmError } from '../../../src/base/errors.ts';
 import { answerDhcp } from '../../../src/protocols/dhcp/answer.ts';
@@ -94,9 +94,9 @@ test.each([
   });
 });
 
-test('any name and value is read as an option or refused with a FarmError', () => {
+test('any name and value is read as an option or refused with a FarmError', async () => {
   const names = fc.oneof(fc.constantFrom(...optionNames()), fc.nat(300).map(String), fc.string());
-  fc.assert(
+  await fc.assert(
     fc.property(names, fc.anything(), (name, value) => {
       try {
         const made = parseCustomOption(name, value);

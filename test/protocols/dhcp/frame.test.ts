@@ -17,7 +17,7 @@ const template: UdpFrame = {
 /** Returns every UDP frame in a capture, without Ethernet padding. */
 function* captured(name: string): Iterable<Buffer> {
   const file = readFileSync(new URL(`../../golden/dhcp/${name}.pcap`, import.meta.url));
-  for (let at = 24; at < file.length; ) {
+  for (let at = 24; at < file.length;) {
     const length = file.readUInt32LE(at + 8);
     const frame = file.subarray(at + 16, at + 16 + length);
     at += 16 + length;

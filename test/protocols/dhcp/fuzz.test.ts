@@ -1,5 +1,5 @@
 // Fuzzes DHCP with mutated captures: the codec may throw only WireError, and the rules never throw.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { WireError } from '../../../src/base/errors.ts';
 import { answerDhcp } from '../../../src/protocols/dhcp/answer.ts';
@@ -55,9 +55,9 @@ function wireErrorOrNothing(act: () => void): void {
 
 test("a mutated datagram is parsed or rejected, and any reply fits the client's size limit", {
   timeout,
-}, () => {
+}, async () => {
   let answered = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(mutated, fc.constantFrom(...fuzzFarms), (datagram, context) => {
       if (fuzzOnce(datagram, context) === 'reply') answered += 1;
     }),
@@ -66,8 +66,8 @@ test("a mutated datagram is parsed or rejected, and any reply fits the client's 
   expect(answered).toBeGreaterThan(0);
 });
 
-test('random bytes are parsed or rejected', { timeout }, () => {
-  fc.assert(
+test('random bytes are parsed or rejected', { timeout }, async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 1500, size: 'max' }), (bytes) =>
       wireErrorOrNothing(() => decodePacket(Buffer.from(bytes))),
     ),
@@ -75,8 +75,8 @@ test('random bytes are parsed or rejected', { timeout }, () => {
   );
 });
 
-test('decoded packets can be re-encoded, unless a name leaves no space for its NUL', { timeout }, () => {
-  fc.assert(
+test('decoded packets can be re-encoded, unless a name leaves no space for its NUL', { timeout }, async () => {
+  await fc.assert(
     fc.property(mutated, (datagram) => {
       wireErrorOrNothing(() => {
         const packet = decodePacket(datagram);

@@ -1,5 +1,5 @@
 // Tests the codec of DHCP messages: RFC 951, RFC 2131, RFC 2132 9.3, RFC 3046, RFC 3396.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type Ipv4, ipv4, ipv4FromNumber } from '../../../src/base/addresses.ts';
 import { WireError } from '../../../src/base/errors.ts';
@@ -220,19 +220,19 @@ describe('round trip', () => {
   });
   const sorted = (packet: DhcpPacket) => ({ ...packet, options: [...packet.options].sort(([a], [b]) => a - b) });
 
-  test('every packet with options round-trips', () => {
-    fc.assert(
+  test('every packet with options round-trips', async () => {
+    await fc.assert(
       fc.property(packets, (packet) => {
         expect(sorted(decodePacket(encodePacket(packet)))).toEqual(sorted(packet));
       }),
     );
   });
 
-  test('every packet without the cookie round-trips', () => {
+  test('every packet without the cookie round-trips', async () => {
     const vendor = bytes(64).filter(
       (area) => area.length === 0 || (area[area.length - 1] !== 0 && !area.subarray(0, 4).equals(cookie)),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(packets, vendor, (packet, area) => {
         const bare = { ...packet, cookie: false, vendor: area, options: new Map() };
         expect(decodePacket(encodePacket(bare))).toEqual(bare);

@@ -1,5 +1,5 @@
 // Tests DHCP request priorities and load shedding.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ipv4 } from '../../../src/base/addresses.ts';
 import { encodePacket } from '../../../src/protocols/dhcp/packet.ts';
@@ -134,8 +134,8 @@ describe('overload', () => {
   );
 });
 
-test('any bytes are queued or dropped, and come out of the queue unchanged', () => {
-  fc.assert(
+test('any bytes are queued or dropped, and come out of the queue unchanged', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 320 }), { maxLength: 30 }), (datagrams) => {
       const intake = new RequestQueue<number>();
       const admitted = datagrams.flatMap((bytes, index) =>
@@ -148,6 +148,6 @@ test('any bytes are queued or dropped, and come out of the queue unchanged', () 
       }
       expect(out.sort((a, b) => a - b)).toEqual(admitted);
     }),
-    { interruptAfterTimeLimit: 800 },
+    { plugins: [fc.interruptAfterTimeLimit(800)] },
   );
 });

@@ -1,5 +1,5 @@
 // Fuzzes neighbour discovery: the codecs may throw only WireError, and the rules never throw.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { WireError } from '../../../src/base/errors.ts';
 import {
@@ -32,7 +32,7 @@ const mutated = fc
     return encodeIcmpFrame({ from, to, source, destination, hopLimit, message: whole.subarray(54) });
   });
 
-test('a mutated frame is parsed or rejected, and any reply goes to its sender', { timeout }, () => {
+test('a mutated frame is parsed or rejected, and any reply goes to its sender', { timeout }, async () => {
   let answered = 0;
   const check = (bytes: Buffer) => {
     let read: ReturnType<typeof readSolicitation>;
@@ -48,11 +48,11 @@ test('a mutated frame is parsed or rejected, and any reply goes to its sender', 
     expect(verdict.to).toBe(read.frame.from);
     expect(advertisement(client, clientLinkLocal, verdict.to, verdict.destination)).toHaveLength(70);
   };
-  fc.assert(fc.property(mutated, check), untilTimeIsUp);
+  await fc.assert(fc.property(mutated, check), untilTimeIsUp);
   expect(answered).toBeGreaterThan(0);
 });
 
-test('arbitrary bytes round-trip or throw a WireError', { timeout }, () => {
+test('arbitrary bytes round-trip or throw a WireError', { timeout }, async () => {
   const check = (bytes: Uint8Array) => {
     const given = Buffer.from(bytes);
     given[0] = 133 + ((given[0] ?? 0) & 1);
@@ -65,5 +65,5 @@ test('arbitrary bytes round-trip or throw a WireError', { timeout }, () => {
       if (!(error instanceof WireError)) throw error;
     }
   };
-  fc.assert(fc.property(fc.uint8Array({ minLength: 1, maxLength: 80 }), check), untilTimeIsUp);
+  await fc.assert(fc.property(fc.uint8Array({ minLength: 1, maxLength: 80 }), check), untilTimeIsUp);
 });

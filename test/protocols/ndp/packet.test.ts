@@ -1,5 +1,5 @@
 // Tests the codec for router solicitations and advertisements.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { WireError } from '../../../src/base/errors.ts';
 import { decodeMessage, encodeMessage, type NdpMessage } from '../../../src/protocols/ndp/packet.ts';
@@ -73,8 +73,8 @@ const messages: fc.Arbitrary<NdpMessage> = fc.oneof(
   }),
 );
 
-test('messages round-trip', () => {
-  fc.assert(
+test('messages round-trip', async () => {
+  await fc.assert(
     fc.property(messages, (message) => {
       expect(decodeMessage(encodeMessage(message))).toEqual(message);
     }),

@@ -1,5 +1,5 @@
 // Fuzzes NFS, MOUNT and the port mapper with random and malformed calls.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { WireError } from '../../../src/base/errors.ts';
 import type { RpcService } from '../../../src/protocols/rpc/server.ts';
@@ -61,7 +61,7 @@ test(
   'random calls get valid replies, cause no internal error and leave the tree consistent',
   async () => {
     await assertInTime(
-      fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 60 }), async (steps) => {
+      fc.property(fc.array(step, { minLength: 1, maxLength: 60 }), async (steps) => {
         const tree = new MemoryTree({ totalBytes: 20_000, totalObjects: 30, linkMax: 6 });
         const { client, exchangeAs, root, handles: codec, faults } = nfsFixture(tree);
         const exchanges = { tcp: exchangeAs(loopback, 'tcp'), udp: exchangeAs(loopback, 'udp') };
@@ -118,7 +118,7 @@ test(
     const tree = new MemoryTree();
     const { exchange, faults } = nfsFixture(tree);
     await assertInTime(
-      fc.asyncProperty(
+      fc.property(
         fc.uint8Array({ maxLength: 200 }),
         fc.boolean(),
         fc.constantFrom(2, 3),
@@ -155,7 +155,7 @@ test(
     const udp = await udpExchange(port);
     const raw = fc.record({ bytes: fc.uint8Array({ maxLength: 400 }), call: fc.option(step), marked: fc.boolean() });
     await assertInTime(
-      fc.asyncProperty(fc.array(raw, { minLength: 1, maxLength: 20 }), async (messages) => {
+      fc.property(fc.array(raw, { minLength: 1, maxLength: 20 }), async (messages) => {
         const tcp = await tcpExchange(port);
         for (const { bytes, call, marked: whole } of messages) {
           const sent =

@@ -1,5 +1,5 @@
 // Tests the file handle format and tamper detection.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { FileHandles } from '../../../src/protocols/nfs/handles.ts';
 
@@ -13,16 +13,16 @@ describe('file handles', () => {
     expect(handle.toString('hex')).toMatchInlineSnapshot(`"000000020000000700000009fffffffe2fac4fb1ab463f03"`);
   });
 
-  test('decoding a file handle returns the fields that were encoded', () => {
-    fc.assert(
+  test('decoding a file handle returns the fields that were encoded', async () => {
+    await fc.assert(
       fc.property(fields, (given) => {
         expect(handles.decode(handles.encode(given))).toEqual(given);
       }),
     );
   });
 
-  test('a file handle with one changed bit is refused', () => {
-    fc.assert(
+  test('a file handle with one changed bit is refused', async () => {
+    await fc.assert(
       fc.property(fields, fc.nat(191), (given, bit) => {
         const handle = handles.encode(given);
         handle.writeUInt8(handle.readUInt8(bit >> 3) ^ (1 << (bit & 7)), bit >> 3);

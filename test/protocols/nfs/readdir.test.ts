@@ -1,7 +1,7 @@
 // READDIR and READDIRPLUS: sizes, cookies, and directories that change while they are listed.
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { outsideCall } from '../../../src/base/disk/waiting-call.ts';
 import { statusNumbers as nfs } from '../../../src/protocols/nfs/status.ts';
@@ -42,14 +42,14 @@ describe('READDIR and READDIRPLUS', () => {
 
   test('a listing has every name once and never exceeds the requested size', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.integer({ min: 450, max: 9000 }),
         fc.integer({ min: 0, max: 9000 }),
         fc.boolean(),
         async (count, directoryCount, plus) => {
           const { client, root } = environment(many);
           const seen: ListedName[] = [];
-          for (let cookie = 0, end = false; !end; ) {
+          for (let cookie = 0, end = false; !end;) {
             const result = plus
               ? await client.readdirplus(root, cookie, directoryCount, count)
               : await client.readdir(root, cookie, count);

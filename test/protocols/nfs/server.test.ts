@@ -108,7 +108,7 @@ describe('the NFS server', () => {
       const client2 = new Nfs2Client(exchange);
       const { handle: root3 } = await client3.mount('/');
       const { handle: root2 } = await client2.mount('/');
-      for (let cookie = 0, end = false; !end; ) {
+      for (let cookie = 0, end = false; !end;) {
         const result =
           version === 2
             ? await client2.readdir(root2!, cookie)

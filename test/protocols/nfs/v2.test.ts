@@ -439,7 +439,7 @@ describe('READDIR', () => {
       const { tree, client, root } = environment();
       for (const name of names) tree.create(tree.root, name, { kind: 'file' }, {});
       const seen: string[] = [];
-      for (let cookie = 0, end = false; !end; ) {
+      for (let cookie = 0, end = false; !end;) {
         const result = await client.readdir(root, cookie, count);
         expect(result.status).toBe(nfs.OK);
         expect(result.bytes).toBeLessThanOrEqual(Math.min(count, 8192));

@@ -1,5 +1,5 @@
 // Checks byte ranges against a per-byte model.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   extentOf,
@@ -39,8 +39,8 @@ function cellsOf(held: readonly HeldRange[]): (boolean | undefined)[] {
 }
 
 describe('ranges', () => {
-  test('ranges match the per-byte model, and are sorted, disjoint and merged', () => {
-    fc.assert(
+  test('ranges match the per-byte model, and are sorted, disjoint and merged', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(range, kind), { maxLength: 30 }), (steps) => {
         let held: readonly HeldRange[] = [];
         const cells: (boolean | undefined)[] = Array.from({ length: size });
@@ -60,8 +60,8 @@ describe('ranges', () => {
     );
   });
 
-  test('`within` checks exactly the given bytes', () => {
-    fc.assert(
+  test('`within` checks exactly the given bytes', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(range, kind), { maxLength: 10 }), range, (steps, asked) => {
         const held = steps.reduce<readonly HeldRange[]>((all, [where, what]) => withRange(all, where, what), []);
         const cells = cellsOf(held).map((cell, at) =>

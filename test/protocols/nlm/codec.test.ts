@@ -1,5 +1,5 @@
 // Tests the NLM codec against bytes that Linux sends.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
 import { WireError } from '../../../src/base/errors.ts';
@@ -131,7 +131,7 @@ const lock = fc.record({
   length: fc.bigInt(0n, 0x3fff_ffffn),
 });
 
-test('arguments and results round-trip', () => {
+test('arguments and results round-trip', async () => {
   const args = fc.record({
     cookie: bytes(1024),
     block: fc.boolean(),
@@ -149,7 +149,7 @@ test('arguments and results round-trip', () => {
     access: fc.nat(3),
     reclaim: fc.boolean(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(version, args, share, (asVersion, asked, shared) => {
       const { cookie, exclusive, lock: wanted } = asked;
       const { caller: _, handle: __, ...who } = wanted;
@@ -205,7 +205,7 @@ test('arguments and results round-trip', () => {
   );
 });
 
-test('random bytes are read or refused with WireError', () => {
+test('random bytes are read or refused with WireError', async () => {
   const readers = [
     readFreeArguments,
     readShareArguments,
@@ -216,7 +216,7 @@ test('random bytes are read or refused with WireError', () => {
     readStateChange,
   ];
   const versioned = [readLockArguments, readTestArguments, readTestResult, readUnlockArguments];
-  fc.assert(
+  await fc.assert(
     fc.property(version, bytes(200), (asVersion, garbage) => {
       for (const read of [...readers, ...versioned.map((each) => (from: ByteReader) => each(from, asVersion))]) {
         try {

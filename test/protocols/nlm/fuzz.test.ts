@@ -1,5 +1,5 @@
 // Fuzzes the lock manager and status monitor with random and malformed calls.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { type Ipv4, ipv4 } from '../../../src/base/addresses.ts';
 import { ByteWriter } from '../../../src/base/bytes.ts';
@@ -154,7 +154,7 @@ async function run(steps: readonly Step[]): Promise<void> {
 test(
   'random calls are always answered, cause no internal error, and leak no locks',
   async () => {
-    await assertInTime(fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 60 }), run));
+    await assertInTime(fc.property(fc.array(step, { minLength: 1, maxLength: 60 }), run));
   },
   fuzzMilliseconds + 10_000,
 );

@@ -1,5 +1,5 @@
 // Checks the lock table against a per-owner, per-byte model.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ipv4 } from '../../../src/base/addresses.ts';
 import { lastByte } from '../../../src/protocols/nlm/byte-ranges.ts';
@@ -160,8 +160,8 @@ const step = fc.record({
   exclusive: fc.boolean(),
 });
 
-test('the lock table matches a per-byte model', () => {
-  fc.assert(
+test('the lock table matches a per-byte model', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const comparison = new Comparison();
       for (const { act, owner, from, to, exclusive } of steps) {

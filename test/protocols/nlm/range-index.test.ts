@@ -1,5 +1,5 @@
 // Checks the index of locked ranges against a plain list.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { overlap } from '../../../src/protocols/nlm/byte-ranges.ts';
 import { RangeIndex } from '../../../src/protocols/nlm/range-index.ts';
@@ -12,8 +12,8 @@ const rangeOf = (start: number, more: number, key: string) => ({
 type Item = ReturnType<typeof rangeOf>;
 const anyRange = fc.tuple(fc.nat(40), fc.nat(8), fc.constantFrom('a', 'b', 'c')).map((values) => rangeOf(...values));
 
-test("the index finds another owner's range if and only if a linear search does", () => {
-  fc.assert(
+test("the index finds another owner's range if and only if a linear search does", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(anyRange, anyRange), { maxLength: 80, size: 'max' }), (steps) => {
       const index = new RangeIndex<Item>();
       const list = new Map<string, Item>();

@@ -1,6 +1,6 @@
 // Record marking: RPC messages in fragments and chunks of any size. RFC 5531 11.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { BufferPool } from '../../../src/base/buffer-pool.ts';
 import { WireError } from '../../../src/base/errors.ts';
@@ -47,9 +47,9 @@ describe('record marking', () => {
     expect(readAll(Array.from(stream, (byte) => Buffer.from([byte]))).map(String)).toEqual(['one', '', 'two']);
   });
 
-  test('random records in random fragments and chunks are reassembled', () => {
+  test('random records in random fragments and chunks are reassembled', async () => {
     const bytes = fc.uint8Array({ maxLength: 40 }).map((array) => Buffer.from(array));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.array(bytes, { minLength: 1, maxLength: 4 }), { maxLength: 5 }),
         fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 1 }),

@@ -1,5 +1,5 @@
 // XDR, against the examples of RFC 4506.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
 import { WireError } from '../../../src/base/errors.ts';
@@ -62,8 +62,8 @@ describe('invalid XDR is a WireError', () => {
 });
 
 describe('round trips', () => {
-  test('strings and opaque data of any length round-trip with their padding', () => {
-    fc.assert(
+  test('strings and opaque data of any length round-trip with their padding', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 70 }), fc.boolean(), (bytes, optional) => {
         const data = Buffer.from(bytes);
         const reader = new ByteReader(
@@ -81,8 +81,8 @@ describe('round trips', () => {
     );
   });
 
-  test('64-bit numbers up to 2^53 are exact, and larger ones stay above it', () => {
-    fc.assert(
+  test('64-bit numbers up to 2^53 are exact, and larger ones stay above it', async () => {
+    await fc.assert(
       fc.property(fc.maxSafeNat(), (value) => {
         expect(readHyper(new ByteReader(written((w) => writeHyper(w, value))))).toBe(value);
       }),

@@ -1,5 +1,5 @@
 // Tests the TFTP packet codec.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { WireError } from '../../../src/base/errors.ts';
 import { decode, encode, type TftpPacket } from '../../../src/protocols/tftp/packet.ts';
@@ -97,19 +97,19 @@ describe('the TFTP codec', () => {
     fc.record({ op: fc.constant('oack' as const), options }),
   );
 
-  it('reads back whatever it writes', () => {
-    fc.assert(
+  it('reads back whatever it writes', async () => {
+    await fc.assert(
       fc.property(packets, (packet) => {
         expect(decode(encode(packet))).toEqual(packet);
       }),
     );
   });
 
-  it('decodes arbitrary bytes to a packet or throws a WireError', () => {
+  it('decodes arbitrary bytes to a packet or throws a WireError', async () => {
     const until = Date.now() + fuzzMilliseconds;
     let rounds = 0;
     while (Date.now() < until) {
-      fc.assert(
+      await fc.assert(
         fc.property(
           fc.oneof(
             fc.uint8Array({ maxLength: 80 }),

@@ -1,5 +1,5 @@
 // Tests a client that reboots mid-download and retries from the same port, over a lossy network.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { wireBlock } from '../../../src/protocols/tftp/block-numbers.ts';
 import { blockCount, negotiateDownload } from '../../../src/protocols/tftp/negotiation.ts';
@@ -169,8 +169,8 @@ describe.each([
   });
   const name = fc.integer({ min: 1, max: 40 }).map((length) => 'x'.repeat(length));
 
-  it('gets the whole file from a single transfer, and the old transfer ends', () => {
-    fc.assert(
+  it('gets the whole file from a single transfer, and the old transfer ends', async () => {
+    await fc.assert(
       fc.property(fc.tuple(name, name), fc.integer({ min: 0, max: 3000 }), conditions, (names, rebootAt, sky) => {
         const { isDone, taken, last, outcomes } = simulate(isSinglePort, names, rebootAt, sky);
         expect(isDone).toBe(true);

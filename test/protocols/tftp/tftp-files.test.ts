@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, describe, expect, it } from 'vitest';
 import { negotiateDownload } from '../../../src/protocols/tftp/negotiation.ts';
 import { netasciiFile, netasciiReader, toNetascii } from '../../../src/protocols/tftp/netascii.ts';
@@ -108,7 +108,7 @@ describe('netascii', () => {
     expect(file.size).toBe(whole.length);
     const open = await file.open();
     await fc.assert(
-      fc.asyncProperty(fc.nat(whole.length), fc.nat(70_000), async (offset, length) => {
+      fc.property(fc.nat(whole.length), fc.nat(70_000), async (offset, length) => {
         const target = Buffer.alloc(length);
         const got = await open.read(offset, target);
         expect(target.subarray(0, got).equals(whole.subarray(offset, offset + length))).toBe(true);
@@ -132,8 +132,8 @@ describe('netascii', () => {
     }
   });
 
-  it('round-trips arbitrary bytes', () => {
-    fc.assert(
+  it('round-trips arbitrary bytes', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.constantFrom(0, 10, 13, 65)), (bytes) => {
         expect([...netasciiReader()(toNetascii(Buffer.from(bytes)), true)]).toEqual(bytes);
       }),
@@ -149,32 +149,28 @@ describe('reading ahead', () => {
   it('returns the correct blocks in any order within a window', async () => {
     const bytes = Buffer.from(Array.from({ length: 200_001 }, (_, at) => (at * 31) & 255));
     await fc.assert(
-      fc.asyncProperty(
-        fc.integer({ min: 8, max: 70_000 }),
-        fc.integer({ min: 1, max: 64 }),
-        async (blksize, windowsize) => {
-          const settings = negotiateDownload(
-            [
-              { name: 'blksize', value: String(blksize) },
-              { name: 'windowsize', value: String(windowsize) },
-            ],
-            bytes.length,
-            { blksize: 65464, windowsize: 64 },
-          );
-          const ahead = readAhead(await tftpBytes(bytes).open(), settings);
-          for (const block of [1, 2, 1, 30, 31, 32, 30, 60]) {
-            if ((block - 1) * settings.blksize > bytes.length) continue;
-            if (ahead.ready(block) === undefined) await ahead.load(block);
-            const start = (block - 1) * settings.blksize;
-            expect(
-              ahead
-                .ready(block)
-                ?.subarray(4)
-                .equals(bytes.subarray(start, start + settings.blksize)),
-            ).toBe(true);
-          }
-        },
-      ),
+      fc.property(fc.integer({ min: 8, max: 70_000 }), fc.integer({ min: 1, max: 64 }), async (blksize, windowsize) => {
+        const settings = negotiateDownload(
+          [
+            { name: 'blksize', value: String(blksize) },
+            { name: 'windowsize', value: String(windowsize) },
+          ],
+          bytes.length,
+          { blksize: 65464, windowsize: 64 },
+        );
+        const ahead = readAhead(await tftpBytes(bytes).open(), settings);
+        for (const block of [1, 2, 1, 30, 31, 32, 30, 60]) {
+          if ((block - 1) * settings.blksize > bytes.length) continue;
+          if (ahead.ready(block) === undefined) await ahead.load(block);
+          const start = (block - 1) * settings.blksize;
+          expect(
+            ahead
+              .ready(block)
+              ?.subarray(4)
+              .equals(bytes.subarray(start, start + settings.blksize)),
+          ).toBe(true);
+        }
+      }),
       { numRuns: 50 },
     );
   });

@@ -1,5 +1,5 @@
 // Tests the download state machine, event by event and over a lossy network.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { wireBlock } from '../../../src/protocols/tftp/block-numbers.ts';
 import { blockCount, type DownloadOptions, negotiateDownload } from '../../../src/protocols/tftp/negotiation.ts';
@@ -379,8 +379,8 @@ describe('on a lossy network', () => {
   });
   const habits = fc.record({ talkative: fc.boolean(), timeout: fc.integer({ min: 300, max: 3000 }) });
 
-  it('each block arrives once and in order, with bounded traffic', () => {
-    fc.assert(
+  it('each block arrives once and in order, with bounded traffic', async () => {
+    await fc.assert(
       fc.property(
         fc.nat(60),
         fc.integer({ min: 1, max: 16 }),
@@ -417,7 +417,7 @@ describe('on a lossy network', () => {
     }
   });
 
-  it('arbitrary packets cause no exception or flood', () => {
+  it('arbitrary packets cause no exception or flood', async () => {
     const until = Date.now() + fuzzMilliseconds;
     const events: fc.Arbitrary<TransferEvent> = fc.oneof(
       { weight: 8, arbitrary: fc.oneof(fc.nat(20), fc.nat(65535)).map(ack) },
@@ -426,7 +426,7 @@ describe('on a lossy network', () => {
       { weight: 1, arbitrary: fc.constant<TransferEvent>({ kind: 'gone', reason: 'closed' }) },
     );
     while (Date.now() < until) {
-      fc.assert(
+      await fc.assert(
         fc.property(
           fc.array(events, { maxLength: 60 }),
           fc.integer({ min: 1, max: 8 }),

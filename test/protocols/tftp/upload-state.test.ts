@@ -1,5 +1,5 @@
 // Tests the upload state machine event by event.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type NegotiatedUploadOptions, negotiateUpload } from '../../../src/protocols/tftp/negotiation.ts';
 import {
@@ -162,7 +162,7 @@ describe('an upload', () => {
 });
 
 describe('an upload over a lossy network', () => {
-  it('delivers each block once and in order, with bounded traffic', () => {
+  it('delivers each block once and in order, with bounded traffic', async () => {
     const weather = fc.record({
       seed: fc.integer(),
       loss: fc.double({ min: 0, max: 0.3, noNaN: true }),
@@ -170,7 +170,7 @@ describe('an upload over a lossy network', () => {
       delay: fc.integer({ min: 1, max: 300 }),
       jitter: fc.constantFrom(0, 0.1, 0.5),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.nat(60),
         fc.integer({ min: 1, max: 16 }),
@@ -187,7 +187,7 @@ describe('an upload over a lossy network', () => {
     );
   });
 
-  it('arbitrary packets cause no exception or flood', () => {
+  it('arbitrary packets cause no exception or flood', async () => {
     const until = Date.now() + fuzzMilliseconds;
     const events: fc.Arbitrary<UploadEvent> = fc.oneof(
       {
@@ -199,7 +199,7 @@ describe('an upload over a lossy network', () => {
       { weight: 3, arbitrary: fc.constantFrom(timer, stored, clientError) },
     );
     while (Date.now() < until) {
-      fc.assert(
+      await fc.assert(
         fc.property(fc.array(events, { maxLength: 60 }), fc.integer({ min: 1, max: 8 }), (list, windowsize) => {
           let state = newUploadState(negotiated({ windowsize }), 5000);
           const effects: UploadEffect[] = [];

@@ -236,7 +236,7 @@ export class Client {
 
   async read(handle) {
     const pieces = [];
-    for (let offset = 0; ; ) {
+    for (let offset = 0; ;) {
       const from = await this.nfs(6, new Writer().opaque(handle).u64(offset).u32(65536));
       const status = from.u32();
       if (status !== 0) refuse(status, 'read');

@@ -34,7 +34,7 @@ class Server {
 
   run(load: Load, durationMs: number): this {
     for (let left = durationMs; left > 0; left -= sampleIntervalMs) {
-      for (const end = this.now + sampleIntervalMs; this.now < end; ) this.turn(load);
+      for (const end = this.now + sampleIntervalMs; this.now < end;) this.turn(load);
       const busyMs = load.busy * sampleIntervalMs;
       const paths = this.meter.take((owner) => (owner === home ? '/home' : undefined));
       const cpuMs = (load.cpu ?? 1) * busyMs;

@@ -16,7 +16,7 @@ import {
   utimesSync,
   writeFileSync,
 } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { whenReady } from '../../../src/base/disk/waiting-call.ts';
 import { systemCode } from '../../../src/base/errors.ts';
@@ -319,7 +319,7 @@ class Check {
 
 it('a disk tree matches node:fs across restarts and external changes, and never reuses an object number', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(operation, { minLength: 1, maxLength: 25, size: 'max' }), async (operations) => {
+    fc.property(fc.array(operation, { minLength: 1, maxLength: 25, size: 'max' }), async (operations) => {
       const environment = openDiskFixture(onDisk);
       const check = new Check(environment);
       try {

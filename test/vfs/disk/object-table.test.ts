@@ -1,5 +1,5 @@
 // Checks the object table against a model made of two Maps.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { type KnownObject, ObjectTable } from '../../../src/vfs/disk/object-table.ts';
 
@@ -21,8 +21,8 @@ const object: fc.Arbitrary<KnownObject> = fc.record({
   ),
 });
 
-test('the table finds objects by number and by identity until they are replaced or removed', () => {
-  fc.assert(
+test('the table finds objects by number and by identity until they are replaced or removed', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.oneof(object, fc.integer({ min: 1, max: 9 })), { maxLength: 200 }), (random) => {
       const steps = random.map((step, inode) =>
         typeof step === 'number' ? step : { ...step, identity: `${inode}.${step.identity}` },

@@ -2,7 +2,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { DiskTree } from '../../../src/vfs/disk/disk-tree.ts';
 import { openDiskTree } from '../../../src/vfs/disk/open-disk-tree.ts';
@@ -156,7 +156,8 @@ test('remaining quota matches a full scan after any changes', async () => {
     ),
     name.map((a) => () => tree.remove(tree.root, a)),
   );
-  for (const change of fc.sample(changes, { seed: 24, numRuns: 500, unbiased: true })) await outcome(change);
+  for (const change of await fc.sample<() => unknown>(changes, { seed: 24, numRuns: 500, plugins: [fc.unbiased()] }))
+    await outcome(change);
   const left = quota - ((await countUsage(directory)).get(uid) ?? 0);
   expect(await outcomes([left, left + 1], (bytes) => tree.limits.quotas?.reserve(uid, bytes)())).toEqual([
     'done',

@@ -2,7 +2,7 @@
 
 import { mkdirSync, rmSync, unlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Ipv4, Mac } from '../../../src/base/addresses.ts';
 import { whenReady } from '../../../src/base/disk/waiting-call.ts';
@@ -111,7 +111,7 @@ describe('a client of a tagged tree', () => {
       filler: fc.boolean(),
     });
     await assertInTime(
-      fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 25, size: 'max' }), async (steps) => {
+      fc.property(fc.array(step, { minLength: 1, maxLength: 25, size: 'max' }), async (steps) => {
         const { tree, directory } = environment;
         const views = [one, two].map((client) => ({ client, view: taggedDiskTree(tree, client) }));
         const stored = new Set<string>();

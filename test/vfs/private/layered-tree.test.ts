@@ -2,7 +2,7 @@
 
 import { readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { systemClock } from '../../../src/base/clock.ts';
 import { runToCompletion } from '../../../src/base/steps.ts';
@@ -341,7 +341,7 @@ describe('the layered tree behaves like the memory tree', () => {
   }, async () => {
     const base = testImage('test/000000000001', layout);
     await fc.assert(
-      fc.asyncProperty(fc.array(action, { maxLength: 30 }), async (actions) => {
+      fc.property(fc.array(action, { maxLength: 30 }), async (actions) => {
         const directory = temporaryDirectory();
         let layered = open(directory, base);
         const memory = new MemoryTree();

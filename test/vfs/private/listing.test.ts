@@ -105,7 +105,7 @@ test.each(['own', 'image'].flatMap((place) => Object.keys(changes).map((how) => 
     const tree = await openTree();
     const directory = tree.lookup(tree.root, place);
     const seen: Name[] = [];
-    for (let cookie = 0; seen.length <= 2 * files.length; ) {
+    for (let cookie = 0; seen.length <= 2 * files.length;) {
       const [entry] = tree.entries(directory, cookie);
       if (entry === undefined) break;
       seen.push(entry.name);

@@ -1,5 +1,5 @@
 // Tests a directory with more names than fit in a single run or hash table.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { firstPrivateId } from '../../../src/vfs/base.ts';
 import { type PrivateEntry, PrivateNames } from '../../../src/vfs/private/private-names.ts';
@@ -24,7 +24,7 @@ test('20,000 names are found and listed, the newest first, after removals and af
   expect(listed).toEqual(left.reverse());
 });
 
-test('any series of changes leaves the names that a Map would have, in the order of their cookies', () => {
+test('any series of changes leaves the names that a Map would have, in the order of their cookies', async () => {
   const name = fc.oneof(
     fc.nat(400).map((number) => `f${number}`),
     fc.constantFrom('', 'f1/f2', '/', 'f', '\xff'),
@@ -33,7 +33,7 @@ test('any series of changes leaves the names that a Map would have, in the order
     kind: fc.constantFrom('set', 'batch', 'older', 'delete', 'hide'),
     batch: fc.uniqueArray(name, { minLength: 1, maxLength: 64, size: 'max' }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(change, { maxLength: 30, size: 'max' }), (changes) => {
       const names = new PrivateNames();
       const model = new Map<string, PrivateEntry>();

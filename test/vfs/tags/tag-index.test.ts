@@ -1,5 +1,5 @@
 // Checks the index of tagged names against a linear search.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Ipv4, Mac } from '../../../src/base/addresses.ts';
 import { TagIndex } from '../../../src/vfs/tags/tag-index.ts';
@@ -78,9 +78,9 @@ function scan(names: readonly string[], wanted: string, who: TagClient): string 
 }
 
 describe('the index of a directory', () => {
-  it('the index finds the same version as a search in the documented order', () => {
+  it('the index finds the same version as a search in the documented order', async () => {
     const change = fc.record({ name, removed: fc.boolean() });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 40 }), client, fc.array(name), (changes, who, asked) => {
         const index = new TagIndex<number>();
         const names = new Map<string, number>();
@@ -104,8 +104,8 @@ describe('the index of a directory', () => {
     );
   });
 
-  it('a listing has exactly the plain names that can be looked up, each once', () => {
-    fc.assert(
+  it('a listing has exactly the plain names that can be looked up, each once', async () => {
+    await fc.assert(
       fc.property(fc.uniqueArray(name, { maxLength: 30 }), client, (names, who) => {
         const index = new TagIndex<string>();
         for (const stored of names) index.add(stored, stored);
@@ -132,8 +132,8 @@ describe('the index of a directory', () => {
       : undefined;
   }
 
-  it('a name that a client creates is found by the same client', () => {
-    fc.assert(
+  it('a name that a client creates is found by the same client', async () => {
+    await fc.assert(
       fc.property(fc.uniqueArray(name, { maxLength: 20 }), client, name, (names, who, wanted) => {
         const index = new TagIndex<string>();
         for (const stored of names) index.add(stored, stored);

@@ -1,5 +1,5 @@
 // Tests parsing of tagged names and the ranking of versions.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, test } from 'vitest';
 import type { Ipv4, Mac } from '../../../src/base/addresses.ts';
 import { BaseDirectory } from '../../../src/vfs/base.ts';
@@ -119,7 +119,7 @@ describe('among several versions, a client gets', () => {
   });
 });
 
-it('splitting a tagged name agrees with a regular expression', () => {
+it('splitting a tagged name agrees with a regular expression', async () => {
   const pattern = /^(.+)\$\$(UID|GID|IP|MAC|HOST|GROUP|CLIENT)(?:=([^$]+))?\$\$$/s;
   const piece = fc.constantFrom(
     '$',
@@ -139,7 +139,7 @@ it('splitting a tagged name agrees with a regular expression', () => {
     'CREATE=CLIENT',
     'X=y',
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(piece, { maxLength: 7 }), (pieces) => {
       const name = `${pieces.join('')}$$`;
       const [, plain, key, value] = pattern.exec(name) ?? [];

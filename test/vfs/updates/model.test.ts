@@ -1,7 +1,7 @@
 // Random changes of a node, image updates, rollbacks and reverts, against a plain model, invariants and a witness.
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { FarmError } from '../../../src/base/errors.ts';
 import { TreeError } from '../../../src/vfs/tree.ts';
@@ -130,7 +130,7 @@ it('a tree agrees with a plain model through writes, updates, rollbacks and reve
     },
   );
   await fc.assert(
-    fc.asyncProperty(layout, steps, async (first, all) => {
+    fc.property(layout, steps, async (first, all) => {
       const node = await TestNode.booted(first);
       const model = new PlainModel(itemsOf(first));
       const layouts = [first];
@@ -223,7 +223,7 @@ it("reverting and forgetting give the image's files, change no others, and lose 
   timeout: 600_000,
 }, async () => {
   await fc.assert(
-    fc.asyncProperty(layout, fc.array(wildStep, { minLength: 5, maxLength: 30, size: 'max' }), async (first, all) => {
+    fc.property(layout, fc.array(wildStep, { minLength: 5, maxLength: 30, size: 'max' }), async (first, all) => {
       const node = await TestNode.booted(first);
       let image = first;
       try {
@@ -384,7 +384,7 @@ async function serveWitnessed(node: TestNode, witness: Witness, images: Layout[]
 it('whatever a node has changed stays, or is kept and named', { timeout: 3_000_000 }, async () => {
   const steps = fc.array(witnessedStep, { minLength: 10, maxLength: 40, size: 'max' });
   await fc.assert(
-    fc.asyncProperty(layout, steps, async (first, all) => {
+    fc.property(layout, steps, async (first, all) => {
       const node = await TestNode.booted(first);
       const witness = new Witness();
       const images = [first];

@@ -1,6 +1,6 @@
 // Reverts of packages and accounts: which files they take, how they wait for a boot, and how they are undone.
 import { createHash } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
 import { FarmError } from '../../../src/base/errors.ts';
 import { runToCompletion } from '../../../src/base/steps.ts';
@@ -359,7 +359,7 @@ describe('an undo', () => {
       if (!(error instanceof kind)) throw error;
     };
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.tuple(deed, path, path), { minLength: 3 }), path, async (deeds, top) => {
+      fc.property(fc.array(fc.tuple(deed, path, path), { minLength: 3 }), path, async (deeds, top) => {
         await node?.close();
         node = await TestNode.booted(layout('one'));
         for (const [count, each] of deeds.entries())

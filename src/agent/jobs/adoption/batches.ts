@@ -56,7 +56,7 @@ export class Batches {
     const known = this.ancestries.get(pid);
     if (known?.start === start) return known;
     const stat = statOf(pid);
-    const ancestry = { start, line: stat === undefined ? [] : lineTo(stat), isBeside: new WeakMap() };
+    const ancestry: Ancestry = { start, line: stat === undefined ? [] : lineTo(stat), isBeside: new WeakMap() };
     this.ancestries.set(pid, ancestry);
     return ancestry;
   }

@@ -8,9 +8,7 @@ import { type NamedNode, nodeNamed } from './node-names.ts';
 
 /** Where a job starts. `here`: its home node. `best`: the balancer's choice. `one`: a random one of `nodes`. */
 export type Placement =
-  | { readonly kind: 'here' }
-  | { readonly kind: 'best' }
-  | { readonly kind: 'one'; readonly nodes: readonly number[] };
+  { readonly kind: 'here' } | { readonly kind: 'best' } | { readonly kind: 'one'; readonly nodes: readonly number[] };
 
 export interface MosrunCommand {
   readonly args: readonly [string, ...string[]];

@@ -1,5 +1,5 @@
 // Tests the encoding of commands and results. Foreign, misaddressed and replayed ones have no effect.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { WireError } from '../../../../src/base/errors.ts';
 import {
@@ -59,8 +59,8 @@ describe('commands', () => {
     );
   });
 
-  test('never crash the parser', () => {
-    untilFuzzed(
+  test('never crash the parser', async () => {
+    await untilFuzzed(
       fc.oneof(
         fc.string(),
         fc.string().map((text) => `${'0'.repeat(64)} ${text}`),
@@ -93,8 +93,8 @@ describe('an agent receiving commands', () => {
     ).toEqual({ fresh: [], taken });
   });
 
-  test('an agent never accepts a sequence number twice, however commands are replayed', () => {
-    fc.assert(
+  test('an agent never accepts a sequence number twice, however commands are replayed', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.array(fc.integer({ min: 1, max: 20 }), { maxLength: 6 }), { maxLength: 20 }),
         (bodies) => {

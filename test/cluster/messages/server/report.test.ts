@@ -1,5 +1,5 @@
 // Tests the agent's report: which fields are refused, and that reports stay small in a large cluster.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { step } from '../../../../src/agent/gossip/rounds.ts';
 import { isSpeaker, reportMembers, reportSeen } from '../../../../src/agent/reports/member-reports.ts';
@@ -103,10 +103,10 @@ describe('refused reports', () => {
     expect(refusedFor(json)).toBe(field);
   });
 
-  test('arbitrary JSON is rejected with a WireError', () => {
+  test('arbitrary JSON is rejected with a WireError', async () => {
     const field = fc.constantFrom(...Object.keys(report));
     const mangled = fc.tuple(field, fc.jsonValue()).map(([name, value]) => ({ ...report, [name]: value }));
-    untilFuzzed(fc.oneof(fc.jsonValue(), mangled), (json) => {
+    await untilFuzzed(fc.oneof(fc.jsonValue(), mangled), (json) => {
       expect(refusedFor(json)).not.toBe('');
     });
   });

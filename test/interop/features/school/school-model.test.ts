@@ -3,7 +3,7 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { UserAccount } from '../../../../src/config/users/accounts.ts';
 import { isLong } from '../../../support/long-form.ts';
@@ -225,7 +225,7 @@ it('no sequence of slips shows a file to a stranger, loses one, or spoils an und
   timeout: numRuns * 60_000,
 }, async () => {
   const step = fc.oneof({ arbitrary: importStep, weight: 3 }, { arbitrary: otherStep, weight: 2 });
-  const property = fc.asyncProperty(fc.array(step, { minLength: 10, maxLength: 14 }), async (steps) => {
+  const property = fc.property(fc.array(step, { minLength: 10, maxLength: 14 }), async (steps) => {
     const school = await SchoolFarm.create();
     try {
       const run = new Run(school);

@@ -105,7 +105,7 @@ it('two school years and the undo keep every file, and show it only to its owner
   await serve();
   follow(page.slice(0, lesson));
   await expect.poll(() => names('classes'), patiently).toBe('class-7a class-8a');
-  await expect.poll(names, patiently).toBe('aruiz bhart classes elund nokafor');
+  await expect.poll(() => names(), patiently).toBe('aruiz bhart classes elund nokafor');
   expect(asUser('bhart', 'mkdir -p bhart/Maths/fractions && echo half >bhart/Maths/fractions/sheet')).toBe('');
   follow(page.slice(lesson, secondYear));
   expect(asUser('bhart', 'cat bhart/Collected/class-7a/fractions/elund/sheet')).toBe('half');

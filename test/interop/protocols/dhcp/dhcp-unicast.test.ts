@@ -54,7 +54,7 @@ async function capture(): Promise<() => Promise<readonly Buffer[]>> {
 }
 
 function* frames(pcap: Buffer): Iterable<Buffer> {
-  for (let at = 24; at < pcap.length; ) {
+  for (let at = 24; at < pcap.length;) {
     const length = pcap.readUInt32LE(at + 8);
     yield pcap.subarray(at + 16, at + 16 + length);
     at += 16 + length;

@@ -49,7 +49,7 @@ beforeAll(async () => {
     bundle: true,
     platform: 'node',
     format: 'esm',
-    target: 'node20',
+    target: 'node26',
     logLevel: 'error',
   });
   mkdirSync(join(folder, 'out'), { mode: 0o777 });

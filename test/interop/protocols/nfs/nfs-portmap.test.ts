@@ -47,7 +47,7 @@ describe.skipIf(missing.length > 0)(title, () => {
       bundle: true,
       platform: 'node',
       format: 'esm',
-      target: 'node20',
+      target: 'node26',
       logLevel: 'error',
     });
   });

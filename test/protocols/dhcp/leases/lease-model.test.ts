@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, expect, it } from 'vitest';
 import { type Ipv4, ipv4 } from '../../../../src/base/addresses.ts';
 import { silentLog } from '../../../../src/base/log.ts';
@@ -208,7 +208,7 @@ it.each([
   'no address is leased twice and no client has two, across restarts and backward clock steps (%s)',
   async (_name, isProbing) => {
     await fc.assert(
-      fc.asyncProperty(fc.array(operation, { minLength: 5, maxLength: 60 }), async (operations) => {
+      fc.property(fc.array(operation, { minLength: 5, maxLength: 60 }), async (operations) => {
         const environment = new Environment(isProbing);
         for (const step of operations) {
           await environment.run(step);

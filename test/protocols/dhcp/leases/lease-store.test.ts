@@ -210,7 +210,7 @@ describe('a server that is killed', () => {
       bundle: true,
       platform: 'node',
       format: 'esm',
-      target: 'node20',
+      target: 'node26',
       logLevel: 'error',
     });
   });

@@ -1,5 +1,5 @@
 // Tests lease timekeeping across clock steps.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { advanceLeaseTime, leaseNow, startLeaseTime } from '../../../../src/protocols/dhcp/leases/lease-time.ts';
 
@@ -36,9 +36,9 @@ describe('lease time', () => {
     expect(leaseNow(time) - noon).toBe(passed);
   });
 
-  it('is monotonic and never loses elapsed time', () => {
+  it('is monotonic and never loses elapsed time', async () => {
     const look = fc.record({ passed: fc.nat({ max: 1000 }), error: fc.integer({ min: -5000, max: 5000 }) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(look), (looks) => {
         let time = startLeaseTime(noon, 0, undefined);
         let elapsed = 0;

@@ -148,7 +148,7 @@ export class Cgroup {
 
   /** Resolves to true once empty, or false after `timeout` milliseconds without CPU use. */
   async whenEmptyOrIdle(timeout: number): Promise<boolean> {
-    for (let previous = Number.NaN; ; ) {
+    for (let previous = Number.NaN; ;) {
       if ((await this.until(({ populated }) => !populated, AbortSignal.timeout(timeout))) !== undefined) return true;
       const used = this.cpuTime();
       if (used === previous) return false;

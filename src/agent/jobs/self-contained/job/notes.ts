@@ -17,8 +17,7 @@ const saveIntervalMs = 1000;
 
 /** `whole`: full state from a clean shutdown. `noted`: offsets saved at most a second before a crash. */
 export type RecoveredStreams =
-  | { readonly kind: 'whole'; readonly state: SavedStreams }
-  | { readonly kind: 'noted'; readonly at: StreamPositions };
+  { readonly kind: 'whole'; readonly state: SavedStreams } | { readonly kind: 'noted'; readonly at: StreamPositions };
 
 export interface JobNotes {
   /** Returns undefined if nothing was saved or it was already consumed. */

@@ -20,7 +20,7 @@ export function readerOf(stream: Readable) {
 
   /** Yields the next `length` bytes as they come. */
   async function* readChunks(length: number): AsyncIterable<Buffer> {
-    for (let left = length; left > 0; ) {
+    for (let left = length; left > 0;) {
       if (buffered.length === 0) await fill();
       const chunk = buffered.subarray(0, left);
       buffered = buffered.subarray(chunk.length);

@@ -88,7 +88,7 @@ export async function unframePages(from: Readable, to: Writable): Promise<void> 
   const held: Buffer[] = [];
   await pump(from, to, (chunk) => {
     const plain: Buffer[] = [];
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const slice = chunk.subarray(at, at + left);
       (part === 'plain' ? plain : held).push(slice);
       at += slice.length;

@@ -1,7 +1,7 @@
 // Tests exactly-once streams across a rollback: repeated output is dropped, and input since the checkpoint is replayed.
 
 import { PassThrough, Writable } from 'node:stream';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { AttachedStreams, RunningJob } from '../../../../../src/agent/jobs/self-contained/job/types.ts';
 import {
@@ -117,8 +117,7 @@ async function checkpoint(
 }
 
 type Step =
-  | { readonly kind: 'input'; readonly size: number }
-  | { readonly kind: 'checkpoint' | 'lost' | 'cut' | 'wait' };
+  { readonly kind: 'input'; readonly size: number } | { readonly kind: 'checkpoint' | 'lost' | 'cut' | 'wait' };
 
 const step: fc.Arbitrary<Step> = fc.oneof(
   fc.record({ kind: fc.constant('input' as const), size: fc.integer({ min: 1, max: 6000 }) }),
@@ -157,7 +156,7 @@ async function live(place: ReturnType<typeof environment>, steps: readonly Step[
 describe('a job that is rolled back', () => {
   test('writes and reads each byte once, whenever it is lost', async () => {
     await assertInTime(
-      fc.asyncProperty(fc.array(step, { maxLength: 14 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 14 }), async (steps) => {
         const place = environment();
         const said = await live(place, steps);
         expect(place.faults).toEqual([]);

@@ -1,5 +1,5 @@
 // Tests decoding, encoding and patching of CRIU's protobuf messages.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { withoutSize, withRestartedSleep } from '../../../../../src/agent/jobs/self-contained/criu/patch-images.ts';
 import {
@@ -14,7 +14,7 @@ import { callSiteOf, restartedCall } from '../../../../../src/agent/jobs/self-co
 import { WireError } from '../../../../../src/base/errors.ts';
 import { untilFuzzed } from '../../../../support/fuzz.ts';
 
-test('a message round-trips', () => {
+test('a message round-trips', async () => {
   const bytes = (minLength: number, maxLength: number) =>
     fc.uint8Array({ minLength, maxLength }).map((each) => Buffer.from(each));
   const value = fc.oneof(
@@ -22,7 +22,7 @@ test('a message round-trips', () => {
     bytes(0, 300),
     fc.record({ fixed: fc.oneof(bytes(4, 4), bytes(8, 8)) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.integer({ min: 1, max: 5000 }), value)),
       (message) => void expect(readMessage(writeMessage(message))).toEqual(message),
@@ -31,8 +31,8 @@ test('a message round-trips', () => {
   );
 });
 
-test('arbitrary bytes decode or throw a WireError', () => {
-  untilFuzzed(fc.uint8Array(), (bytes) => {
+test('arbitrary bytes decode or throw a WireError', async () => {
+  await untilFuzzed(fc.uint8Array(), (bytes) => {
     try {
       readMessage(Buffer.from(bytes));
     } catch (error) {

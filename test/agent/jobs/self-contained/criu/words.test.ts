@@ -1,5 +1,5 @@
 // Tests the parsers for CRIU logs, statistics and images, cgroup files and /proc/PID/stat.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   isForegroundStopped,
@@ -50,12 +50,12 @@ describe("criu's report", () => {
     );
   });
 
-  it('has the number of pages that were written', () => {
+  it('has the number of pages that were written', async () => {
     // The statistics of a pre-dump of 75 pages: magics, length, StatsEntry { dump { 1: 1200, 2: 5400, 7: 75 } }.
     const image = Buffer.from('4059105506330957' + '0a000000' + '0a0808b00910982a384b', 'hex');
     expect(parseDumpStatistics(image)).toEqual({ frozenTime: 5400, pagesWritten: 75 });
     expect(parseDumpStatistics(Buffer.alloc(0))).toEqual({ frozenTime: 0, pagesWritten: 0 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.uint8Array({ maxLength: 64 }),
         (bytes) => parseDumpStatistics(Buffer.from(bytes)).pagesWritten >= 0,
@@ -68,8 +68,8 @@ describe("criu's report", () => {
 describe('images in one buffer', () => {
   const names = fc.stringMatching(/^[a-z0-9_][a-z0-9._-]{0,20}$/);
 
-  it('survive packing and unpacking', () => {
-    fc.assert(
+  it('survive packing and unpacking', async () => {
+    await fc.assert(
       fc.property(
         fc.array(
           fc.record({ name: names, content: fc.uint8Array({ maxLength: 50 }).map((bytes) => Buffer.from(bytes)) }),
@@ -83,7 +83,7 @@ describe('images in one buffer', () => {
     );
   });
 
-  it('are refused if bytes are missing or left over, or if a name leads to another directory', () => {
+  it('are refused if bytes are missing or left over, or if a name leads to another directory', async () => {
     const packed = packImages([{ name: 'core-1.img', content: Buffer.from('abc') }]);
     expect(() => unpackImages(packed.subarray(0, -1))).toThrow(WireError);
     expect(() => unpackImages(Buffer.concat([packed, Buffer.from([0])]))).toThrow(/follow the last file/);
@@ -91,7 +91,7 @@ describe('images in one buffer', () => {
       expect(() => unpackImages(packImages([{ name, content: Buffer.alloc(0) }])), name).toThrow(
         /not a valid image name/,
       );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 64 }), (bytes) => {
         try {
           unpackImages(Buffer.from(bytes));

@@ -1,5 +1,5 @@
 // Tests checkpoint scheduling, and which node restores an orphaned job.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   type CheckpointState,
@@ -59,8 +59,8 @@ describe('several jobs due for a checkpoint', () => {
   });
 });
 
-test('nodes with the same membership view agree on the order, each with a distinct rank', () => {
-  fc.assert(
+test('nodes with the same membership view agree on the order, each with a distinct rank', async () => {
+  await fc.assert(
     fc.property(
       fc.uniqueArray(fc.integer({ min: 1, max: 2000 }), { minLength: 1, maxLength: 30 }),
       fc.string(),

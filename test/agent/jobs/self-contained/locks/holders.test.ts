@@ -1,5 +1,5 @@
 // Checks lock conflict rules against a per-byte model.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   applyLockRequest,
@@ -21,10 +21,10 @@ const asked = (changes: Partial<NodeLockRequest>): NodeLockRequest => ({
   ...changes,
 });
 
-test('a lock is refused if and only if a byte conflicts, and the helper holds the strongest lock on each byte', () => {
+test('a lock is refused if and only if a byte conflicts, and the helper holds the strongest lock on each byte', async () => {
   const byte = fc.integer({ min: 0, max: bytes - 1 });
   const step = fc.record({ svid: fc.nat(2), one: byte, other: byte, strength: fc.nat(2) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
       const model = [0, 1, 2].map(() => Array<number>(bytes).fill(0));
       let holders: readonly Holder[] = [];

@@ -1,6 +1,6 @@
 // Tests migration with the real driver and balancer on several nodes, injecting failures at every step.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, test } from 'vitest';
 import { type Step, steps } from '../../../../../src/agent/jobs/self-contained/migration/outgoing-migration.ts';
 import { FarmError } from '../../../../../src/base/errors.ts';
@@ -342,7 +342,7 @@ describe('under arbitrary failures', () => {
 
   test('each job ends up running exactly once, and never runs twice', { timeout: 30_000 }, async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.integer({ min: 2, max: 4 }),
         fc.array(fc.nat(fates.length - 1), { minLength: 20, maxLength: 60 }),
         fc.array(

@@ -6,7 +6,7 @@ import { PassThrough, Readable, Writable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { setImmediate as turn } from 'node:timers/promises';
 import { deflateRawSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   initialCompression,
@@ -35,7 +35,7 @@ describe('pages on the wire', () => {
 
   test('pages are reassembled from arbitrary chunks', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.uint8Array({ minLength: 1, maxLength: 300 }), { maxLength: 5 }),
         fc.integer({ min: 1, max: 64 }),
         async (bodies, piece) => {
@@ -62,43 +62,39 @@ describe('pages on the wire', () => {
         Buffer.alloc(3, 'end'),
       ]);
       await fc.assert(
-        fc.asyncProperty(
-          fc.integer({ min: 2000, max: 400_000 }),
-          fc.integer({ min: 1, max: 5 }),
-          async (piece, turns) => {
-            const slow = (parts: Buffer[], next?: PassThrough) =>
-              new Writable({
-                highWaterMark: 50_000,
-                async write(chunk: Buffer, _encoding, done) {
-                  for (let count = 0; count < turns; count += 1) await turn();
-                  parts.push(chunk);
-                  next?.write(chunk);
-                  done();
-                },
-                final: (done) => void done(next?.end() && null),
-              });
-            const network = new PassThrough();
-            const heard: Buffer[] = [];
-            const carried = { plain: 0, sent: 0 };
-            const sent: Buffer[] = [];
-            const pieces = Array.from({ length: Math.ceil(said.length / piece) }, (_none, index) =>
-              said.subarray(index * piece, (index + 1) * piece),
-            );
-            const pageServer = slow(heard);
-            await Promise.all([
-              framePages(
-                Readable.from(pieces, { objectMode: false }),
-                slow(sent, network),
-                carried,
-                { now: begin },
-                () => 0,
-              ),
-              unframePages(network, pageServer).then(() => new Promise<void>((resolve) => pageServer.end(resolve))),
-            ]);
-            expect(Buffer.concat(heard).equals(said)).toBe(true);
-            expect(carried).toEqual({ plain: said.length, sent: Buffer.concat(sent).length });
-          },
-        ),
+        fc.property(fc.integer({ min: 2000, max: 400_000 }), fc.integer({ min: 1, max: 5 }), async (piece, turns) => {
+          const slow = (parts: Buffer[], next?: PassThrough) =>
+            new Writable({
+              highWaterMark: 50_000,
+              async write(chunk: Buffer, _encoding, done) {
+                for (let count = 0; count < turns; count += 1) await turn();
+                parts.push(chunk);
+                next?.write(chunk);
+                done();
+              },
+              final: (done) => void done(next?.end() && null),
+            });
+          const network = new PassThrough();
+          const heard: Buffer[] = [];
+          const carried = { plain: 0, sent: 0 };
+          const sent: Buffer[] = [];
+          const pieces = Array.from({ length: Math.ceil(said.length / piece) }, (_none, index) =>
+            said.subarray(index * piece, (index + 1) * piece),
+          );
+          const pageServer = slow(heard);
+          await Promise.all([
+            framePages(
+              Readable.from(pieces, { objectMode: false }),
+              slow(sent, network),
+              carried,
+              { now: begin },
+              () => 0,
+            ),
+            unframePages(network, pageServer).then(() => new Promise<void>((resolve) => pageServer.end(resolve))),
+          ]);
+          expect(Buffer.concat(heard).equals(said)).toBe(true);
+          expect(carried).toEqual({ plain: said.length, sent: Buffer.concat(sent).length });
+        }),
         { numRuns: 8 },
       );
     },

@@ -5,7 +5,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable, Writable } from 'node:stream';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, describe, expect, test } from 'vitest';
 import { jobNotes } from '../../../../../src/agent/jobs/self-contained/job/notes.ts';
 import { readHomeStreams } from '../../../../../src/agent/jobs/self-contained/job/saved-streams.ts';
@@ -324,7 +324,7 @@ describe('agents that shut down cleanly', () => {
       'wait',
     ];
     await assertInTime(
-      fc.asyncProperty(fc.array(fc.constantFrom(...words), { minLength: 5, maxLength: 40 }), async (steps) => {
+      fc.property(fc.array(fc.constantFrom(...words), { minLength: 5, maxLength: 40 }), async (steps) => {
         const { network, typed, writes, ends, faults, stdin, stdout, events, ...agents } = environment('property-');
         const wanted = { input: '', output: '' };
         const got = { input: '', output: '' };

@@ -15,7 +15,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { finished } from 'node:stream/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { reopen } from '../../../../../src/agent/jobs/proc/descriptors.ts';
 import { scriptEnvironment, startScript, wrapperArgs } from '../../../../../src/agent/jobs/self-contained/criu/init.ts';
@@ -283,10 +283,10 @@ const started = (change: Partial<JobSpec>): string => {
 };
 
 describe('a program', () => {
-  it('gets its arguments unchanged, whatever they contain', () => {
+  it('gets its arguments unchanged, whatever they contain', async () => {
     const words = ["it's", '$HOME `id`', 'a\nb', '', '-n', '\\', '"', 'ü'];
     expect(started({ args: ['printf', '%s|', ...words] })).toBe(words.map((word) => `${word}|`).join(''));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.string({ maxLength: 20 }).filter((word) => !word.includes('\0')),
         (word) => {

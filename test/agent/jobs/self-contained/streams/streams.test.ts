@@ -1,7 +1,7 @@
 // Job streams deliver each byte exactly once despite migrations, disconnects and back pressure.
 
 import { PassThrough, type Readable, Writable } from 'node:stream';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import type { AttachedStreams, RunningJob } from '../../../../../src/agent/jobs/self-contained/job/types.ts';
 import { Incoming, maxBacklogBytes, Outgoing } from '../../../../../src/agent/jobs/self-contained/streams/channel.ts';
@@ -186,7 +186,7 @@ describe('a migrating job', () => {
       'wait',
     );
     await assertInTime(
-      fc.asyncProperty(fc.array(step, { minLength: 5, maxLength: 50 }), async (steps) => {
+      fc.property(fc.array(step, { minLength: 5, maxLength: 50 }), async (steps) => {
         const { network, pipes, faults, ends, streams, attachAt } = environment();
         const stdin: Buffer[] = [];
         const wrote = { input: '', output: '', errors: '' };
@@ -464,8 +464,8 @@ describe('frames', () => {
     fc.constant({ kind: 'unknown' }),
   ) as fc.Arbitrary<StreamFrame>;
 
-  test('round-trip with any chunking', () => {
-    fc.assert(
+  test('round-trip with any chunking', async () => {
+    await fc.assert(
       fc.property(fc.array(frame), fc.integer({ min: 1, max: 50 }), (frames, size) => {
         const bytes = Buffer.concat(frames.map(encodeStreamFrame));
         const cut = streamFrameDecoder();
@@ -473,12 +473,12 @@ describe('frames', () => {
         for (let at = 0; at < bytes.length; at += size) found.push(...cut(bytes.subarray(at, at + size)));
         expect(found).toEqual(frames);
       }),
-      { interruptAfterTimeLimit: 800 },
+      { plugins: [fc.interruptAfterTimeLimit(800)] },
     );
   });
 
-  test('arbitrary bytes yield frames or a WireError', () => {
-    fc.assert(
+  test('arbitrary bytes yield frames or a WireError', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         try {
           streamFrameDecoder()(Buffer.from(bytes));
@@ -486,7 +486,7 @@ describe('frames', () => {
           expect(error).toBeInstanceOf(WireError);
         }
       }),
-      { interruptAfterTimeLimit: 500 },
+      { plugins: [fc.interruptAfterTimeLimit(500)] },
     );
   });
 
