@@ -30,7 +30,7 @@ const { outlines, jsonSchemas } = /** @type {typeof import('./outlines.ts')} */ 
 // biome-ignore lint/plugin/recursiveDeletion: only the build writes to dist/
 rmSync(join(top, 'dist'), { recursive: true, force: true });
 
-// Debian 12 and Ubuntu 24.04 ship Node.js 18.
+// The nodes' programs run on the Node.js of their image, and Debian 12 and Ubuntu 24.04 ship Node.js 18.
 const common = /** @type {const} */ ({
   bundle: true,
   platform: 'node',
@@ -125,7 +125,7 @@ const page = await build({
 // there.
 const cliOptions = /** @satisfies {import('esbuild').BuildOptions} */ ({
   ...common,
-  target: 'node20',
+  target: 'node26',
   absWorkingDir: top,
   entryPoints: {
     'cli/main': 'src/cli/main.ts',

@@ -1,4 +1,4 @@
-// Lets a script use farm's TypeScript, which Node.js 20 cannot run, by bundling it in memory.
+// Lets a script use farm's TypeScript by bundling it in memory, since Node.js cannot import the text files that it embeds.
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { top } from './ready.mjs';
@@ -22,7 +22,7 @@ export async function importSource(path) {
     bundle: true,
     platform: 'node',
     format: 'esm',
-    target: 'node20',
+    target: 'node26',
     banner: { js: `import.meta.url = ${url}; ${requireBanner.js}` },
     // Stack traces would otherwise quote the whole data URL.
     footer: { js: `//# sourceURL=${path}` },

@@ -1,6 +1,6 @@
 // npm run package:deb: builds farm_VERSION_all.deb (deb(5)) without root, reproducibly for a given SOURCE_DATE_EPOCH.
 // It contains the files of `npm pack` and the manual's site, laid out according to Debian policy. --with-node builds
-// farm_VERSION_amd64.deb, which also contains Node.js and so installs on Debian 12; that needs micromamba.
+// farm_VERSION_amd64.deb, which also contains Node.js; that needs micromamba.
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {
@@ -34,11 +34,9 @@ const maintainer = `${process.env['DEBFULLNAME'] ?? 'The farm authors'} <${proce
 /** The farm directory of the packaged service. /srv is for data that a server serves, hier(7). */
 const farmDirectory = '/srv/farm';
 
-/** Chooses between the system's Node.js and the package's. Both packages have it, because units may name it. */
+/** Chooses between the system's Node.js and the package's. The command and the units name it. */
 const nodeChooser = '/usr/libexec/farm/node';
 
-/** This version of Node.js is in Debian 13 and later; Debian 12 has 18. */
-const systemNode = 'nodejs (>= 20.19)';
 const recommends = [
   ...['mmdebstrap', 'squashfs-tools', 'xz-utils', 'zstd', 'kmod'], // images
   ...['ipxe', 'isolinux', 'syslinux', 'syslinux-common', 'mtools', 'xorriso'], // farm media
@@ -147,8 +145,7 @@ function commands(root, share) {
 
 function node(root, share) {
   write(join(root, nodeChooser), readFileSync(join(top, 'scripts/debian/node')), 0o755);
-  if (!hasNode) return;
-  appendFileSync(join(root, 'usr/share/doc/farm/copyright'), `\n${addNode(root, join(work, 'conda'))}`);
+  if (hasNode) appendFileSync(join(root, 'usr/share/doc/farm/copyright'), `\n${addNode(root, join(work, 'conda'))}`);
   const command = join(share, 'bin/farm');
   writeFileSync(command, readFileSync(command, 'utf8').replace(/^#!.*/, `#!${nodeChooser}`));
 }
@@ -166,8 +163,9 @@ function overrides(root) {
     ...tags.map((tag) => `farm: ${tag} *farm-criu.so*\n`),
     ...tags.map((tag) => `farm: ${tag} *dist/native/koffi-*\n`),
     'farm: library-not-linked-against-libc *koffi-*-musl.node*\n',
-    // The dependency on Node.js brings the C library.
+    // Whoever has Node.js has the C library.
     ...(hasNode ? [] : ['farm: missing-dependency-on-libc *\n']),
+    `farm: wrong-path-for-interpreter ${nodeChooser} *\n`,
   ];
   if (hasNode) lines.push(...nodeOverrides().map((override) => `farm: ${override}\n`));
   write(join(root, 'usr/share/lintian/overrides/farm'), lines.join(''));
@@ -185,7 +183,6 @@ function nodeOverrides() {
     ...binaryTags.map((tag) => `${tag} *${nodeDirectory.slice(1)}/*`),
     'copyright-file-contains-full-apache-2-license',
     'old-fsf-address-in-copyright-file',
-    `wrong-path-for-interpreter ${nodeChooser} *`,
   ];
 }
 
@@ -206,9 +203,8 @@ function control(root) {
     Architecture: architecture,
     Maintainer: maintainer,
     'Installed-Size': size,
-    Depends: `${hasNode ? 'libc6 (>= 2.36)' : systemNode}, iproute2`,
-    // apt installs Debian's Node.js where that is new enough, and so keeps the one that units of 0.4.0 name.
-    Recommends: [...(hasNode ? [systemNode] : []), ...recommends].join(', '),
+    Depends: hasNode ? 'libc6 (>= 2.36), iproute2' : 'iproute2',
+    Recommends: recommends.join(', '),
     Suggests: suggests.join(', '),
     Section: 'admin',
     Priority: 'optional',
@@ -218,7 +214,7 @@ function control(root) {
       'from one program and one configuration file, and an agent that makes them',
       hasNode
         ? 'one cluster. It contains Node.js, for systems whose own is too old.'
-        : 'one cluster. It is for Debian 13 and later, whose Node.js is new enough.',
+        : 'one cluster. It needs Node.js 26 or newer in /usr/local/bin or /usr/bin.',
     ].join('\n '),
   };
   const text = Object.entries(fields).map(([name, value]) => `${name}: ${value}\n`);

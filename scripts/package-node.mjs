@@ -20,7 +20,7 @@ const systemLibraries = /^(?:lib(?:c|m|dl|rt|pthread)|ld-linux-x86-64)\.so\.\d$/
 export function requireMicromamba() {
   if (spawnSync('micromamba', ['--version']).status === 0) return;
   console.error('The package with Node.js needs micromamba, which fetches that from conda-forge. Install it first.');
-  console.error('npm run package:deb builds a package for Debian 13 without it.');
+  console.error('npm run package:deb builds a package without it, for a server that has Node.js 26.');
   process.exit(2);
 }
 

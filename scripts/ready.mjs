@@ -1,7 +1,7 @@
 // Prepares a fresh clone: installs npm and Debian packages, and builds. It must have no dependencies, since it installs
 // them.
 import { spawnSync } from 'node:child_process';
-import { existsSync, readdirSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { disableNewServices, installedPackages } from './services.mjs';
@@ -213,9 +213,20 @@ export const bootTestPackages = [
 
 /** Installs missing packages and builds. Without root, prints the apt command and exits with 2. */
 export function ready(packages) {
+  requireNode();
   debianPackages([...buildPackages, ...packages]);
   npmPackages();
   build();
+}
+
+/** npm only warns of `engines`, and an older Node.js would fail much later, with a message that does not name the cause. */
+function requireNode() {
+  const { engines } = JSON.parse(readFileSync(join(top, 'package.json'), 'utf8'));
+  const needed = Number(engines.node.replace('>=', ''));
+  if (Number.parseInt(process.versions.node, 10) >= needed) return;
+  fail(
+    `Node.js ${process.versions.node} is too old. Install ${needed} or newer: docs/getting-started/installation.md\n`,
+  );
 }
 
 /** Installs the npm packages if package-lock.json has changed since the last time. */

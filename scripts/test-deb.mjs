@@ -11,17 +11,20 @@ import { top } from './ready.mjs';
 
 readOptions(import.meta.url, {});
 
+const { withHostNode } = /** @type {typeof import('../test/support/host-node.ts')} */ (
+  await importSource('test/support/host-node.ts')
+);
 const variants = [
-  { suite: 'bookworm', options: ['--with-node'], node: '/usr/libexec/farm/node' },
-  { suite: 'trixie', options: [], node: '/usr/bin/node' },
+  { suite: 'bookworm', options: ['--with-node'], hooks: [] },
+  { suite: 'trixie', options: [], hooks: withHostNode },
 ];
 
-/** Runs a new user's first steps and checks the package's other files. Its argument is the Node.js that units name. */
+/** Runs a new user's first steps and checks the package's other files. */
 const check = /* sh */ `
 set -eux
 cd /
 test "$(farm --version)" = "$(dpkg-query -W -f '\${Version}' farm)"
-"$1" --version
+/usr/libexec/farm/node --version
 farm init /srv/farm --name lab --interface eth1 --address 10.11.0.1/24
 farm -C /srv/farm add-node 52:54:00:12:34:56
 farm -C /srv/farm node list
@@ -29,7 +32,7 @@ status=0; farm -C /srv/farm doctor || status=$?
 test "$status" -le 1
 farm -C /srv/farm render --out /tmp/rendered
 test -s '/tmp/rendered/etc/openmosix.map$$CLIENT$$'
-farm -C /srv/farm unit | grep -qx "ExecStart=$1 /usr/share/farm/bin/farm -C /srv/farm serve"
+farm -C /srv/farm unit | grep -qx "ExecStart=/usr/libexec/farm/node /usr/share/farm/bin/farm -C /srv/farm serve"
 dpkg --verify farm
 test -s /usr/share/man/man1/farm-node-list.1.gz
 test -s /usr/share/man/man5/farm.yaml.5.gz
@@ -50,7 +53,7 @@ try {
   rmSync(work, { recursive: true });
 }
 
-async function test({ suite, options, node }) {
+async function test({ suite, options, hooks }) {
   const packed = (name) =>
     execFileSync(process.execPath, [join(top, 'scripts/package-deb.mjs'), '--out', join(work, name), ...options], {
       encoding: 'utf8',
@@ -71,10 +74,11 @@ async function test({ suite, options, node }) {
   run('mmdebstrap', [
     '--variant=apt',
     '--format=null',
+    ...hooks,
     `--customize-hook=copy-in ${deb} ${script} /root`,
     `--customize-hook=chroot "$1" apt-get install -y -q --no-install-recommends /root/${basename(deb)}`,
     // The check runs without a network.
-    `--customize-hook=unshare --net chroot "$1" env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root sh /root/check ${node}`,
+    `--customize-hook=unshare --net chroot "$1" env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root sh /root/check`,
     suite,
     '/dev/null',
     ...sourceLines({ distribution: 'debian', suite }, hostMirror('debian')),

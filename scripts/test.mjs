@@ -1,7 +1,7 @@
 // Runs the static checks and the named suites (default: unit), then prints the slowest test files and the tests that
 // this machine cannot run.
 //
-// Usage: npm test -- [unit] [released] [bench] [interop] [boot] [node22] [node24] [node26]
+// Usage: npm test -- [unit] [released] [bench] [interop] [boot] [node22] [node24]
 //        npm test -- [interop] PART...
 //
 // A PART is a directory of src/, such as vfs, protocols/dhcp or src/boot; the word boot alone is the suite. With a
@@ -36,7 +36,6 @@ const suites = {
   unit: unitPackages,
   node22: unitPackages,
   node24: unitPackages,
-  node26: unitPackages,
   released: releasedPackages,
   bench: benchPackages,
   interop: [...interopPackages, ...pagePackages, ...manualPackages],
@@ -120,13 +119,15 @@ await runInParallel('checks', [
   { name: 'biome', words: ['npx', '--no-install', 'biome', 'check', '--error-on-warnings'] },
   { name: 'tsc', words: ['npx', '--no-install', 'tsc', '--noEmit'] },
   { name: 'tsc, programs', words: ['npx', '--no-install', 'tsc', '-p', 'tsconfig.programs.json'] },
+  { name: 'tsc, agent', words: ['npx', '--no-install', 'tsc', '-p', 'src/agent'] },
   { name: 'tsc, browser', words: ['npx', '--no-install', 'tsc', '-p', 'src/web/browser'] },
   { name: 'knip', words: ['npx', '--no-install', 'knip'] },
   { name: 'scripts/programs.mjs', words: ['node', 'scripts/programs.mjs'] },
 ]);
 exitIfFailed();
 if (wanted.includes('unit')) await vitest('unit', '--maxWorkers', '2');
-for (const major of ['22', '24', '26']) {
+// The agent runs on the Node.js of its image. Vitest cannot run on 18 and 20, which the boot tests cover.
+for (const major of ['22', '24']) {
   if (!wanted.includes(`node${major}`)) continue;
   const path = `PATH=${installNode(major)}:${process.env['PATH']}`;
   await runStreaming([
@@ -139,6 +140,8 @@ for (const major of ['22', '24', '26']) {
     'unit',
     '--maxWorkers',
     '2',
+    'test/agent/',
+    'test/cluster/',
     ...reporters('test-failures.mjs'),
   ]);
 }

@@ -23,7 +23,7 @@ jobs:
     timeout-minutes: 75
     container:
       # The tests need Debian, and root. This is Debian 12 with the oldest major version of Node.js that farm supports.
-      image: node:20-bookworm
+      image: node:26-bookworm
       # The tests make namespaces, mounts and TAP devices, and leave orphans that an init must reap.
       options: --privileged --init
       volumes:

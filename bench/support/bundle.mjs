@@ -1,4 +1,4 @@
-// Bundles a TypeScript benchmark and its imports from src/, because Node.js 20 cannot run TypeScript.
+// Bundles a TypeScript benchmark and its imports from src/, because Node.js cannot import the text files that they embed.
 import { cpSync, existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { requireBanner } from '../../scripts/import-source.mjs';
@@ -21,7 +21,7 @@ export async function bundle(entry, { whole = false } = {}) {
     packages: whole ? 'bundle' : 'external',
     platform: 'node',
     format: 'esm',
-    target: 'node18', // the version in Debian 12
+    target: 'node18', // some of the programs run on nodes
     banner: requireBanner,
     logLevel: 'error',
   });

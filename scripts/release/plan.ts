@@ -36,7 +36,7 @@ export function findChecks(top: string): readonly Check[] {
     ...testFiles(top, '/fuzz-long.ts').map((path) => fuzzer(path, path)),
     fuzzer(`${nfsFuzzer}:private`, nfsFuzzer, '200000', seed, 'private'),
     ...seeded.map(deepRun),
-    ...['node22', 'node24', 'node26'].map(otherNode),
+    ...['node22', 'node24'].map(otherNode),
     { ...unknown, name: 'scripts/test-deb.mjs', needs: 'deb', words: ['node', 'scripts/test-deb.mjs'] },
     ...long.map(longRun),
   ];

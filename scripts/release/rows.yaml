@@ -12,7 +12,6 @@
 
 scripts/test.mjs:node22: { load: alone, estimated: 3 }
 scripts/test.mjs:node24: { load: alone, estimated: 3 }
-scripts/test.mjs:node26: { load: alone, estimated: 3 }
 scripts/test-deb.mjs: { load: single, measured: 5.3 }
 test/interop/deputy/differential.test.ts:deep: { load: multi, measured: 5.3 }
 test/interop/agent/node-versions.test.ts: { load: single, measured: 3.1 }

@@ -41,8 +41,8 @@ export function commandName(): string {
 }
 
 /**
- * Returns how a unit runs this program. The Debian package with Node.js gives the command an interpreter that chooses
- * one at each start, so that the unit outlasts an upgrade of Debian.
+ * Returns how a unit runs this program. The Debian packages give the command an interpreter that chooses a Node.js at
+ * each start, so that the unit outlasts a change of that.
  */
 export function farmCommandLine(): readonly string[] {
   const [, interpreter = process.execPath] = /^#!(\S+)\n/.exec(readFileSync(commandPath, 'utf8')) ?? [];

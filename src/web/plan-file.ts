@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { errorMessage, FarmError } from '../base/errors.ts';
 import { SerialQueue } from '../base/serial-queue.ts';
 import { runInWorker } from '../host/workers/run-in-worker.ts';
-import { decodeWindows1252 } from '../nodes/import/windows-1252.ts';
 import type { FollowedFarm, Published } from '../overlays/live.ts';
 import { type Plan, planName, readPlan, withPlaces } from './plan.ts';
 import type { Place } from './schemas.ts';
@@ -68,6 +67,6 @@ export class PlanFile {
     // Editors save as UTF-16, UTF-8 or Windows-1252.
     const bytes = readFileSync(this.path);
     if (bytes[0] === 0xff && bytes[1] === 0xfe) return bytes.toString('utf16le');
-    return isUtf8(bytes) ? bytes.toString() : decodeWindows1252(bytes);
+    return isUtf8(bytes) ? bytes.toString() : new TextDecoder('windows-1252').decode(bytes);
   }
 }

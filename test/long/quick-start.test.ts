@@ -25,7 +25,7 @@ const ownNode = '/usr/libexec/farm/nodejs/bin/node';
 
 describe.each([
   { name: 'Debian 12 in namespaces', start: inNamespaces, suite: 'bookworm', node: ownNode },
-  { name: 'Debian 13 in namespaces', start: inNamespaces, suite: 'trixie', node: '/usr/bin/node' },
+  { name: 'Debian 13 in namespaces', start: inNamespaces, suite: 'trixie', node: '/usr/local/bin/node' },
   { name: 'Debian 12 in QEMU', start: inQemu, suite: 'bookworm', node: ownNode },
 ])('$name', { timeout: 2 * stepMs }, ({ name, start, suite, node }) => {
   const directory = join(scratch, name.replaceAll(' ', '-'));
@@ -41,7 +41,7 @@ describe.each([
     await switches.open();
     switches.addTap('pc', 'pcs');
     const deb = buildPackage(directory, { withNode: node === ownNode });
-    server = await start({ suite, switches, directory, deb });
+    server = await start({ suite, switches, directory, deb, hasNode: node !== ownNode });
     await waitForShell(server);
   }, 1_800_000);
 
@@ -54,7 +54,7 @@ describe.each([
 
   test('five commands lead to a PC that is up', async () => {
     expect(quickStart.length).toBe(5);
-    await type(server, '! command -v node npm mmdebstrap');
+    await type(server, `! command -v mmdebstrap ${node === ownNode ? 'node' : ''}`);
     const reactions = new Map([
       [/^waiting for 1 machine/m, () => pc.powerOn()],
       [/^n1 .* up /m, () => server.type('q')],

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import manifest from '../../package.json' with { type: 'json' };
 import { top } from '../support/farm-under-test.ts';
-import { type FreshServer, startFreshServer } from '../support/fresh-debian.ts';
+import { debianRoot, type FreshServer, startFreshServer } from '../support/fresh-debian.ts';
 import { releasedSource } from '../support/released-package.ts';
 
 let server: FreshServer;
@@ -22,7 +22,17 @@ async function expectReloadToWork(id: number): Promise<void> {
 }
 
 beforeAll(async () => {
-  server = await startFreshServer({ systemd: true });
+  // It has only Debian's Node.js, as the servers of those versions have.
+  const root = debianRoot('upgraded-debian', [
+    'nodejs',
+    'iproute2',
+    'systemd-sysv',
+    'udev',
+    'dbus',
+    'procps',
+    'openssh-client',
+  ]);
+  server = await startFreshServer({ systemd: true, root });
   const build = (source: string, ...options: readonly string[]) =>
     execFileSync(process.execPath, [join(source, 'scripts/package-deb.mjs'), '--out', server.srv, ...options], {
       env: { ...process.env, SOURCE_DATE_EPOCH: '1763740800' },
@@ -30,12 +40,20 @@ beforeAll(async () => {
   build(releasedSource('c195cb62'));
   build(releasedSource('4bc30d9d'));
   build(top, '--with-node');
+  build(top);
   await run(`until [ -S /run/systemd/private ]; do sleep 0.1; done; systemctl is-system-running --wait || true
-    dpkg -i farm_0.4.0_all.deb; apt-mark auto nodejs
+    dpkg -i farm_0.4.0_all.deb
     ip link add eth1 up type veth peer name pc; ip link set pc up; ip address add 10.11.0.1/24 dev eth1
     ${makeRoom}`);
 }, 1_800_000);
 afterAll(() => server?.end());
+
+test("the package without Node.js is refused, because Debian's is too old", async () => {
+  const output = await run(`dpkg -i farm_${manifest.version}_all.deb 2>&1 || echo failed
+    farm --version; dpkg -s farm | grep ^Status`);
+  expect(output).toContain('this package needs Node.js 26 or newer');
+  expect(output).toMatch(/\nfailed\n0\.4\.0\nStatus: install ok installed$/);
+});
 
 test('the upgrade is refused while a server runs that is no service', { timeout: 300_000 }, async () => {
   const output = await run(`farm serve > serve.log & until grep -q serve.ready serve.log; do kill -0 $!; sleep 0.2; done
@@ -62,12 +80,12 @@ test('a service goes on with its old files, and still follows farm.yaml', { time
   expect(await run(`echo ${mainPid}; ${servedVersion}`)).toBe(`${before}\n  "version": "0.4.0",`);
 });
 
-test("0.4.0's unit then starts the new version, and apt keeps the Node.js that it names", {
+test("0.4.0's unit then starts the new version, on the package's Node.js", {
   timeout: 300_000,
 }, async () => {
-  expect(await run('systemctl cat farm')).toContain('\nExecStart=/usr/bin/node /usr/share/farm/bin/farm ');
-  expect(await run('apt-get autoremove --simulate')).not.toContain('Remv nodejs');
+  expect(await run('systemctl cat farm')).toContain('\nExecStart=/usr/libexec/farm/node /usr/share/farm/bin/farm ');
   expect(await run(`systemctl restart farm; ${servedVersion}`)).toContain(`"${manifest.version}"`);
+  expect(await run(`readlink /proc/${mainPid}/exe`)).toBe('/usr/libexec/farm/nodejs/bin/node');
   await expectReloadToWork(3);
   expect(await run('cat /proc/[0-9]*/mountinfo 2>/dev/null | grep -c farm-before-upgrade || true')).toBe('0');
 });

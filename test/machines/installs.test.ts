@@ -62,7 +62,7 @@ async function freshWithPackages(options?: { readonly systemd: boolean }): Promi
 function installTools(): string {
   const page = documentedCommands(readFileSync(join(top, 'docs/getting-started/installation.md'), 'utf8'));
   const named = page.flatMap(({ command }) => /^apt-get install (\w.*)/.exec(command)?.[1] ?? []);
-  return `apt-get update -qq && ${apt} npm git ${named.join(' ')} > apt.log`;
+  return `apt-get update -qq && ${apt} git ${named.join(' ')} > apt.log`;
 }
 
 async function bootsOnFreshDebian(install: string): Promise<void> {

@@ -12,6 +12,7 @@ import { sourceLines } from '../../src/image/mirror.ts';
 import { whileLocked } from './build-once.ts';
 import { registryCertificates } from './certificates.ts';
 import { top } from './farm-under-test.ts';
+import { withHostNode } from './host-node.ts';
 
 export interface FreshServer {
   /** Host path of the instance's /srv. */
@@ -26,7 +27,7 @@ export interface FreshServer {
 
 /** What the Debian package needs to build the `minimal` image, run a lab, and be a service with the batch queue. */
 const packages = [
-  ...['nodejs', 'iproute2', 'mmdebstrap', 'squashfs-tools', 'xz-utils', 'zstd', 'kmod', 'openssh-client'],
+  ...['iproute2', 'mmdebstrap', 'squashfs-tools', 'xz-utils', 'zstd', 'kmod', 'openssh-client'],
   ...['qemu-system-x86', 'ipxe-qemu'],
   ...['systemd-sysv', 'udev', 'dbus', 'libnss-systemd', 'procps', 'rpcbind'],
 ];
@@ -99,7 +100,8 @@ echo
 exec "$@"`;
 
 function usualRoot(): string {
-  return debianRoot('fresh-debian', packages, [
+  return debianRoot('fresh-debian-node', packages, [
+    ...withHostNode,
     '--customize-hook=chroot "$1" systemctl disable rpcbind.service rpcbind.socket',
   ]);
 }

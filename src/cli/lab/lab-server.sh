@@ -1,5 +1,6 @@
 # The first process of the virtual machine in which a lab's server runs. It starts in the initramfs of a node image,
-# and runs $serve in that image's root. The host shares the directories `program`, `farm` and `images` read-only.
+# and runs $serve in that image's root. The host shares the directories `node`, `program`, `farm` and `images`
+# read-only.
 set -eu
 export PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root
 mount -t proc proc /proc
@@ -21,6 +22,7 @@ share() {
   mkdir -p "$root$2"
   mount -t 9p -o ro,trans=virtio,version=9p2000.L,cache=loose,msize=512000 "$1" "$root$2"
 }
+share node /srv/node
 share program /srv/program
 share images /srv/farm/images
 share farm /run/host
@@ -34,6 +36,7 @@ ip link set eth0 name "${interface:?}"
 ip address add "${address:?}" broadcast + dev "$interface"
 ip link set "$interface" up
 
-inside /usr/bin/node /srv/program/dist/lab/guest-relay.js /dev/vport*p1 /srv/farm/state/control.sock &
+export PATH=/srv/node/bin:$PATH LD_LIBRARY_PATH=/srv/node/lib
+inside /srv/node/bin/node /srv/program/dist/lab/guest-relay.js /dev/vport*p1 /srv/farm/state/control.sock &
 inside /bin/sh -c "${serve:?}" || echo "farm serve ended with $?"
 poweroff -f

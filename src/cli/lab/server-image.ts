@@ -1,4 +1,4 @@
-// Makes a node image boot as the server of a lab. It has the kernel, Node.js and Perl that farm serve needs.
+// Makes a node image boot as the server of a lab. It has the kernel and Perl that farm serve needs.
 import { mkdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
@@ -12,6 +12,7 @@ import { emulationKernelArgs } from '../../lab/lab.ts';
 import type { Accelerator, LabNetwork, ServerVm } from '../../lab/lab-plan.ts';
 import { commandPath } from '../package.ts';
 import labServer from './lab-server.sh' with { type: 'text' };
+import { copyNode } from './server-node.ts';
 
 interface ServerImageOptions {
   readonly farm: string;
@@ -25,7 +26,7 @@ interface ServerImageOptions {
 /** The kernel requires this alignment of an archive that follows another. */
 const archiveAlignment = 4;
 
-/** Writes the server's initramfs into the lab's directory. Throws `serve.running`. */
+/** Writes the server's initramfs and Node.js into the lab's directory. Throws `serve.running` and `lab.server-vm`. */
 export async function prepareServerVm(options: ServerImageOptions): Promise<ServerVm> {
   const { farm, accelerator } = options;
   if (await isServed(farm))
@@ -38,6 +39,8 @@ export async function prepareServerVm(options: ServerImageOptions): Promise<Serv
   const initramfs = join(labDirectory(farm), 'server.initramfs');
   mkdirSync(dirname(initramfs), { recursive: true });
   writeFileSync(initramfs, Buffer.concat([base, padding, init]));
+  const node = join(labDirectory(farm), 'server-node');
+  copyNode(node);
   return {
     accelerator,
     kernel: join(version, 'kernel'),
@@ -45,6 +48,7 @@ export async function prepareServerVm(options: ServerImageOptions): Promise<Serv
     initramfs,
     root: join(version, squashfsFile),
     shares: {
+      node: realpathSync(node),
       program: dirname(dirname(commandPath)),
       farm: realpathSync(farm),
       images: realpathSync(imagesDirectory(farm)),

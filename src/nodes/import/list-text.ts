@@ -2,7 +2,8 @@
 
 import { withPlainLineEnds } from '../../base/files/plain-spacing.ts';
 import { invalid } from './imported.ts';
-import { decodeWindows1252 } from './windows-1252.ts';
+
+const decodeWindows1252 = (bytes: Buffer): string => new TextDecoder('windows-1252').decode(bytes);
 
 /**
  * Normalizes newlines and replaces control characters. `decodeOther` decodes text that is not Unicode. Throws

@@ -80,7 +80,7 @@ export function farmStatus(
       if (machine === undefined || machine.stage === 'seen') return { name, id, mac, address, stage: 'off' };
       const { since, lastSeen, bootedAt, reached, detail } = machine;
       const stage = isSilent(machine, now) ? 'silent' : machine.stage;
-      // No spread here: it is several times slower in Node.js 20, and the web UI polls every second.
+      // No spread here: the web UI polls this every second, for all nodes.
       return {
         name,
         id,

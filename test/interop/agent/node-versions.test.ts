@@ -1,8 +1,8 @@
-// Installs farm by the manual's commands on the oldest and the newest supported Node.js, and serves real clients.
+// Installs farm by the manual's commands on the oldest supported Node.js and on this one, and serves real clients.
 import { execFile, execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { registryCertificates } from '../../support/certificates.ts';
@@ -20,8 +20,9 @@ const buildTools = ['npm', 'sh', 'git', 'basename', 'sed', 'uname', 'gcc', 'as',
 
 beforeAll(async () => {
   const { installNode, installNpm } = await import(join(top, 'scripts/other-node.mjs'));
-  paths.oldest = installNode(engines.node.replace('>=', ''));
-  const newest = installNode('26');
+  // conda-forge has no version N.0.
+  paths.oldest = installNode(`${engines.node.replace('>=', '')}.1`);
+  const newest = dirname(process.execPath);
   paths.newest = `${installNpm('12', newest, env)}:${newest}`;
   // Older versions of npm would rebuild the program under the other tests, in spite of --ignore-scripts.
   execFileSync('npm', ['pack', '--ignore-scripts', '--silent', '--pack-destination', scratch], {

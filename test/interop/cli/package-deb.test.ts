@@ -1,7 +1,16 @@
 // Tests that the Debian package is reproducible, follows Debian's layout, and runs. For a clean Debian 13, use npm run
 // test:deb.
-import { execFile, execFileSync } from 'node:child_process';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
+import { execFile, execFileSync, spawnSync } from 'node:child_process';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -77,7 +86,7 @@ describe('the Debian package', () => {
   it('declares its dependencies', () => {
     const field = (name: string): string => dpkg('-f', deb, name).trim();
     expect([field('Version'), field('Architecture')]).toEqual([version, 'all']);
-    expect(field('Depends')).toBe('nodejs (>= 20.19), iproute2');
+    expect(field('Depends')).toBe('iproute2');
     expect(field('Recommends').split(', ')).toEqual(
       expect.arrayContaining(['mmdebstrap', 'squashfs-tools', 'openssh-client']),
     );
@@ -153,30 +162,61 @@ describe('the Debian package', () => {
     expect(execFileSync('perl', args, { encoding: 'utf8' }).trimEnd().split('\n')).toEqual(kept);
   });
 
+  /** Runs one of the package's scripts on a system with these versions of Node.js, each of which prints its name. */
+  function withNodes(script: string, versions: Readonly<Record<string, string>>, ...args: readonly string[]) {
+    const directory = mkdtempSync(join(work, 'nodes-'));
+    for (const [name, says] of Object.entries(versions)) {
+      const program = `#!/bin/sh\n[ "$1" = --version ] && echo ${says} || echo ${name} "$1"\n`;
+      writeFileSync(join(directory, name), program, { mode: 0o755 });
+    }
+    const moved = script
+      .replace('/usr/libexec/farm/nodejs/bin/node', join(directory, 'own'))
+      .replace('in /usr/local/bin/node /usr/bin/node', `in ${directory}/local ${directory}/system`);
+    const env = { ...process.env, DPKG_MAINTSCRIPT_ARCH: 'own' in versions ? 'amd64' : 'all' };
+    const { status, stdout, stderr } = spawnSync('sh', ['-c', moved, 'sh', ...args], { encoding: 'utf8', env });
+    return { status, stdout, stderr };
+  }
+  const chooser = (): string => readFileSync(join(root, 'usr/libexec/farm/node'), 'utf8');
+
   it.each([
-    ['v18.20.4', 'own'],
-    ['v20.2.0', 'own'],
-    ['v20.18.3', 'own'],
-    ['v20.19.0', 'system'],
-    ['v20.20.2', 'system'],
-    ['v26.1.0', 'system'],
-    ['', 'own'],
-  ])("with a system's Node.js that says %j, chooses the %s one", (says, chosen) => {
-    const program = (name: string): string => {
-      writeFileSync(join(work, name), `#!/bin/sh\n[ "$1" = --version ] && echo ${says} || echo ${name} "$1"\n`, {
-        mode: 0o755,
-      });
-      return join(work, name);
-    };
-    const chooser = readFileSync(join(root, 'usr/libexec/farm/node'), 'utf8')
-      .replace('/usr/libexec/farm/nodejs/bin/node', program('own'))
-      .replaceAll('/usr/bin/node', program('system'));
-    expect(execFileSync('sh', ['-c', chooser, 'node', 'a b'], { encoding: 'utf8' })).toBe(`${chosen} a b\n`);
+    [{ own: 'v26.1.0' }, 'own'],
+    [{ own: 'v26.1.0', system: 'v20.19.2', local: '' }, 'own'],
+    [{ own: 'v26.1.0', system: 'v26.0.0' }, 'system'],
+    [{ system: 'v30.1.0', local: 'v25.9.0' }, 'system'],
+    [{ system: 'v20.19.2', local: 'v26.0.0' }, 'local'],
+  ])('with Node.js %j, installs and chooses the %s one', (versions, chosen) => {
+    expect(withNodes(dpkg('-I', deb, 'preinst'), versions, 'install')).toEqual({ status: 0, stdout: '', stderr: '' });
+    expect(withNodes(chooser(), versions, 'a b')).toEqual({ status: 0, stdout: `${chosen} a b\n`, stderr: '' });
+  });
+
+  it.each([{}, { system: 'v20.19.2', local: 'v25.9.0' }])('with Node.js %j, neither installs nor runs', (versions) => {
+    const stderr = expect.stringContaining('Node.js 26 or newer');
+    for (const action of ['install', 'upgrade'])
+      expect(withNodes(dpkg('-I', deb, 'preinst'), versions, action)).toEqual({ status: 1, stdout: '', stderr });
+    expect(withNodes(chooser(), versions)).toEqual({ status: 2, stdout: '', stderr });
+  });
+
+  it("lets the units that name the system's Node.js for farm choose one, and changes no other", () => {
+    const system = mkdtempSync(join(work, 'system-'));
+    const units = join(system, 'etc/systemd/system');
+    const other = 'ExecStart=/usr/bin/node /opt/farm/bin/farm serve\n';
+    mkdirSync(units, { recursive: true });
+    writeFileSync(join(units, 'farm.service'), 'ExecStart=/usr/bin/node /usr/share/farm/bin/farm -C /srv/a serve\n');
+    writeFileSync(join(units, 'other.service'), other);
+    const postinst = dpkg('-I', deb, 'postinst').replace('/run/systemd/system', join(system, 'absent'));
+    const env = { ...process.env, DPKG_ROOT: system };
+    const configure = () => execFileSync('sh', ['-c', postinst, 'sh', 'configure', '0.5.0'], { encoding: 'utf8', env });
+    expect(configure()).toContain('farm.service now names /usr/libexec/farm/node');
+    expect(configure()).not.toContain('now names');
+    expect(readFileSync(join(units, 'farm.service'), 'utf8')).toBe(
+      'ExecStart=/usr/libexec/farm/node /usr/share/farm/bin/farm -C /srv/a serve\n',
+    );
+    expect(readFileSync(join(units, 'other.service'), 'utf8')).toBe(other);
   });
 
   it('runs from its unpacked location', () => {
     const farm = (...words: readonly string[]): string =>
-      execFileSync(join(root, 'usr/bin/farm'), words, { encoding: 'utf8', cwd: '/' });
+      execFileSync(process.execPath, [join(root, 'usr/bin/farm'), ...words], { encoding: 'utf8', cwd: '/' });
     expect(farm('--version')).toBe(`${version}\n`);
     const directory = join(work, 'lab');
     farm('init', directory, '--interface', 'eth1', '--address', '10.11.0.1/24');

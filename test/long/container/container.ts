@@ -5,10 +5,11 @@ import { mkdirSync, rmSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
 import { top } from '../../support/farm-under-test.ts';
 import { debianRoot } from '../../support/fresh-debian.ts';
+import { withHostNode } from '../../support/host-node.ts';
 
 const directory = join(top, '.farm', 'container');
 const here = import.meta.dirname;
-const base = (): string => debianRoot('container-debian', ['mount', 'nodejs', 'npm', 'passwd']);
+const base = (): string => debianRoot('container-debian-node', ['mount', 'passwd'], withHostNode);
 
 /** The clone is /farm. It has this one's npm packages, so that only apt needs the network. */
 export function makeContainer(): void {

@@ -7,11 +7,12 @@ import { encodeCpio } from '../../../src/image/formats/cpio.ts';
 import { sharedImages, top } from '../../support/farm-under-test.ts';
 import { debianRoot } from '../../support/fresh-debian.ts';
 import { packages } from '../../support/ha-chapter.ts';
+import { withHostNode } from '../../support/host-node.ts';
 
 /** Gives the servers their kernel, and the witnesses their root. */
 export const debianImage: string = join(sharedImages, 'debian-13/current');
 
-const system = ['systemd-sysv', 'dbus', 'kmod', 'iproute2', 'procps', 'nodejs', 'openssh-server', 'e2fsprogs'];
+const system = ['systemd-sysv', 'dbus', 'kmod', 'iproute2', 'procps', 'openssh-server', 'e2fsprogs'];
 const maskedUnits = [
   ...['corosync-qnetd', 'logd', 'getty@tty1', 'serial-getty@ttyS0', 'getty-static', 'e2scrub_reap'],
   ...['systemd-logind', 'systemd-udevd', 'systemd-udev-trigger', 'ldconfig', 'systemd-journal-catalog-update'],
@@ -19,7 +20,7 @@ const maskedUnits = [
 
 /** Returns the root of a server with these additional packages, which is built once for each name. */
 function serverRoot(name: string, additional: readonly string[]): string {
-  return debianRoot(name, [...system, ...additional]);
+  return debianRoot(`${name}-node`, [...system, ...additional], withHostNode);
 }
 
 /** Returns the root of all three machines. */

@@ -1,11 +1,12 @@
 // A Debian that has just been installed, in namespaces or in QEMU, with root's terminal. It has systemd and ifupdown,
-// an uplink on eth0, and neither Node.js nor package lists. With `Switches`, it also has an unconfigured eth1.
+// an uplink on eth0, and no package lists. With `Switches`, it also has an unconfigured eth1.
 import { execFileSync } from 'node:child_process';
 import { appendFileSync, copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { labKernelArgs } from '../../../src/lab/lab.ts';
 import { top } from '../../support/farm-under-test.ts';
 import { debianRoot, startFreshServer } from '../../support/fresh-debian.ts';
+import { withHostNode } from '../../support/host-node.ts';
 import { EmulatedPc, nicArguments } from '../failover/emulated-pc.ts';
 import { type Switches, uplink } from './switches.ts';
 
@@ -23,6 +24,8 @@ export interface Place {
   readonly directory: string;
   /** The package, which is put into `.farm` in the shell's directory, where a clone has it. */
   readonly deb: string;
+  /** Whether a server in namespaces has Node.js in /usr/local. */
+  readonly hasNode?: boolean;
 }
 
 /** The shell's prompt has the status of the last command. */
@@ -75,11 +78,13 @@ export function inNamespaces(place: Place): Promise<BareServer> {
 
 /** Starts the server in namespaces. `plugIn` gives the network namespace of that process its NICs. */
 export async function pluggedIn(
-  { suite, directory, deb }: Omit<Place, 'switches'>,
+  { suite, directory, deb, hasNode = false }: Omit<Place, 'switches'>,
   settings: Uplink,
   plugIn: (pid: string) => void,
 ): Promise<BareServer> {
-  const root = debianRoot(`bare-${suite}`, system, withoutLists, suite);
+  const root = hasNode
+    ? debianRoot(`bare-${suite}-node`, system, [...withHostNode, ...withoutLists], suite)
+    : debianRoot(`bare-${suite}`, system, withoutLists, suite);
   const { srv, pid, run, spawn, end } = await startFreshServer({ systemd: true, root });
   try {
     putPackage(deb, srv);

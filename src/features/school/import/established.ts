@@ -1,7 +1,6 @@
 // Where a class or a role in a list can be read in two ways, chooses the one that the farm has already. Pure.
 import { printable } from '../../../base/printable.ts';
 import type { UserAccount } from '../../../config/users/accounts.ts';
-import { groupBy } from '../../../users/count.ts';
 import type { Person } from '../../../users/person.ts';
 import { classKey } from '../classes.ts';
 import { isShortName, joinedClasses, taughtClasses } from '../lists/class-names.ts';
@@ -29,9 +28,9 @@ type AccountFinder = (person: Person) => readonly UserAccount[];
 /** Finds the accounts that a line may mean. That is rough, since the exact matching depends on class and role. */
 function accountFinder(users: readonly UserAccount[]): AccountFinder {
   const present = users.filter(({ hasLeft }) => !hasLeft);
-  const byId = groupBy(present, ({ school }) => idKey(school?.schoolId));
-  const byLogin = groupBy(present, ({ name }) => name);
-  const byName = groupBy(present, ({ fullName }) => nameKey(fullName));
+  const byId = Map.groupBy(present, ({ school }) => idKey(school?.schoolId));
+  const byLogin = Map.groupBy(present, ({ name }) => name);
+  const byName = Map.groupBy(present, ({ fullName }) => nameKey(fullName));
   return ({ login = '', fullName, school: { schoolId = '' } = {} }) =>
     byId.get(idKey(schoolId)) ??
     byLogin.get(login) ??
@@ -60,7 +59,7 @@ function roleNotes(people: readonly Person[]): readonly string[] {
   const assumed = people.filter(
     ({ role, school }) => (role?.kind === 'unknown' || role?.kind === 'title') && school?.className !== undefined,
   );
-  return [...groupBy(assumed, ({ role }) => role?.text)].map(([text, lines]) => {
+  return [...Map.groupBy(assumed, ({ role }) => role?.text)].map(([text, lines]) => {
     const places = someNames(lines.map(({ place = '' }) => place));
     return `${places}: the role "${text}" is taken for a pupil's; for a teacher, add --role LINE=teacher`;
   });
@@ -87,8 +86,8 @@ class EstablishedClasses {
     const lines = people.flatMap(
       (person) => person.classNames?.map((names) => ({ ...names, accounts: accountsOf(person) })) ?? [],
     );
-    for (const [plain, alike] of groupBy(lines, (line) => this.mainClass(line.plain))) {
-      const groups = groupBy(alike, ({ chosen }) => this.mainClass(chosen));
+    for (const [plain, alike] of Map.groupBy(lines, (line) => this.mainClass(line.plain))) {
+      const groups = Map.groupBy(alike, ({ chosen }) => this.mainClass(chosen));
       const members = [...groups.values()].filter((group) => this.hasAnyOf(plain, group));
       // In a class of several grades, new pupils take the places of the oldest.
       const hasLeavers = members.length === 1 && 3 * members.flat().length <= 2 * this.pupilsOf(plain).length;

@@ -1,6 +1,5 @@
 // Tells a new name from a mistyped or reused id, by what the list says about the user's classmates. Pure.
 import type { UserAccount } from '../../../config/users/accounts.ts';
-import { groupBy } from '../../../users/count.ts';
 import type { Person } from '../../../users/person.ts';
 import { classKey, yearOf } from '../classes.ts';
 import { isTeacher } from '../teaching.ts';
@@ -16,7 +15,7 @@ export function renameChecker(
   isNewYear: boolean,
 ): (person: Person, user: UserAccount) => boolean {
   const lineOf = new Map([...known].map(([person, user]) => [user, person]));
-  const stored = groupBy(
+  const stored = Map.groupBy(
     users.filter(({ hasLeft }) => !hasLeft),
     keyOf,
   );

@@ -1,7 +1,6 @@
 // Decodes user lists that are not Unicode. Excel saves CSV in the code page of its country, without saying which.
 import { FarmError } from '../../../base/errors.ts';
 import { listText, printable } from '../../../nodes/import/list-text.ts';
-import { decodeWindows1252 } from '../../../nodes/import/windows-1252.ts';
 import type { Person } from '../../../users/person.ts';
 
 const western = 'windows-1252';
@@ -121,7 +120,6 @@ function canonicalName(encoding: string): string {
 }
 
 function decode(bytes: Buffer, encoding: string): string {
-  if (encoding === western) return decodeWindows1252(bytes);
   if (encoding !== dos) return new TextDecoder(encoding).decode(bytes);
   return bytes.toString('latin1').replace(/[\x80-\xff]/g, (byte) => dosFrom0x80.charAt(byte.charCodeAt(0) - 0x80));
 }
