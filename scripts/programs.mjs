@@ -18,11 +18,12 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, extname, join } from 'node:path';
-import ts from 'typescript';
+import * as ts from 'typescript/ast';
 import { parseDocument, visit } from 'yaml';
 import { cDirectories } from './compile-c.mjs';
 import { deletionErrors } from './deletions.mjs';
 import { readOptions } from './options.mjs';
+import { lineOf, parseSource } from './parse-source.ts';
 import { needsAllLinters, top } from './ready.mjs';
 
 const isDirectory = { expected: 'a directory of the checkout', test: (path) => existsSync(join(top, path, '/')) };
@@ -175,21 +176,15 @@ function programsInRecipe(/** @type {string} */ path, /** @type {string} */ reci
 
 /** @returns {Program[]} */
 function programsInStrings(/** @type {string} */ path, /** @type {string} */ text) {
-  const file = ts.createSourceFile(path, text, ts.ScriptTarget.Latest, true);
   /** @type {Program[]} */
   const found = [];
-  find(file);
+  find(parseSource(path, text));
   return found;
 
   function find(/** @type {ts.Node} */ node) {
     const [, language] = /\/\* (sh|bash|perl) \*\/\s*$/.exec(text.slice(node.getFullStart(), node.getStart())) ?? [];
-    if (language === undefined) ts.forEachChild(node, find);
-    else
-      found.push({
-        place: `${path}:${file.getLineAndCharacterOfPosition(node.getStart()).line + 1}`,
-        language,
-        text: textOf(node),
-      });
+    if (language === undefined) node.forEachChild(find);
+    else found.push({ place: `${path}:${lineOf(node)}`, language, text: textOf(node) });
   }
 }
 
@@ -199,8 +194,9 @@ function programsInStrings(/** @type {string} */ path, /** @type {string} */ tex
  * @returns {string}
  */
 function textOf(/** @type {ts.Node} */ node, isRaw = false) {
-  const part = (/** @type {{ text: string, rawText?: string }} */ { text, rawText = text }) => (isRaw ? rawText : text);
-  if (ts.isStringLiteralLike(node)) return part(node);
+  const part = (/** @type {{ text: string, rawText: string }} */ { text, rawText }) => (isRaw ? rawText : text);
+  // A template without substitutions has no `rawText`.
+  if (ts.isStringLiteralLikeNode(node)) return isRaw ? node.getText().slice(1, -1) : node.text;
   if (ts.isTaggedTemplateExpression(node)) return textOf(node.template, true);
   if (ts.isTemplateExpression(node))
     return part(node.head) + node.templateSpans.map((span) => textOf(span.expression) + part(span.literal)).join('');

@@ -1,10 +1,12 @@
 // Finds every event that the source logs: calls of `log(level, event, fields)`, and events listed in a type.
 import { readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import ts from 'typescript';
+import * as ts from 'typescript/ast';
+import { lineOf, parseSource } from '../../scripts/parse-source.ts';
 
 export const top = fileURLToPath(new URL('../..', import.meta.url));
+const src = join(top, 'src');
 
 export interface Logged {
   readonly place: string;
@@ -33,28 +35,25 @@ export function collect(): Collection {
       const read = readCall(node);
       if (typeof read === 'string') unclear.push(read);
       else if (read !== undefined) logged.push(read);
-    } else if (ts.isPropertySignature(node) && node.name.getText() === 'event') logged.push(...readType(node));
+    } else if (ts.isPropertySignatureDeclaration(node) && node.name.getText() === 'event')
+      logged.push(...readType(node));
   }
   return { logged, unclear };
 }
 
 export function* nodes(): Iterable<ts.Node> {
-  const paths = readdirSync(join(top, 'src'), { recursive: true, encoding: 'utf8' }).filter((path) =>
-    path.endsWith('.ts'),
-  );
-  for (const path of paths.sort())
-    yield* below(ts.createSourceFile(path, readFileSync(join(top, 'src', path), 'utf8'), ts.ScriptTarget.Latest, true));
+  const paths = readdirSync(src, { recursive: true, encoding: 'utf8' }).filter((path) => path.endsWith('.ts'));
+  for (const path of paths.sort()) yield* below(parseSource(join(src, path), readFileSync(join(src, path), 'utf8')));
 }
 
 function below(node: ts.Node, found: ts.Node[] = []): readonly ts.Node[] {
   found.push(node);
-  ts.forEachChild(node, (child) => void below(child, found));
+  node.forEachChild((child) => void below(child, found));
   return found;
 }
 
 export function place(node: ts.Node): string {
-  const file = node.getSourceFile();
-  return `${file.fileName}:${file.getLineAndCharacterOfPosition(node.getStart()).line + 1}`;
+  return `${relative(src, node.getSourceFile().fileName)}:${lineOf(node)}`;
 }
 
 /** `log(`, `this.log(`, `options.log(`, `logRateLimited(`, `rateLimitedLog(`; not `Math.log(` or `console.log(`. */
@@ -76,7 +75,7 @@ function readCall(call: ts.CallExpression): Logged | string | undefined {
   const pattern = named(event);
   if (pattern === undefined)
     return passedOn.test(event.getText()) ? undefined : `${place(call)}: ${call.getText().slice(0, 80)}`;
-  const known = level !== undefined && ts.isStringLiteralLike(level) ? level.text : undefined;
+  const known = level !== undefined && ts.isStringLiteralLikeNode(level) ? level.text : undefined;
   return {
     place: place(call),
     event: pattern,
@@ -87,7 +86,7 @@ function readCall(call: ts.CallExpression): Logged | string | undefined {
 }
 
 /** The events of DHCP exchanges are a type: `readonly event: 'dhcp.offer' | 'dhcp.ack' | ...`. */
-function readType({ type }: ts.PropertySignature): readonly Logged[] {
+function readType({ type }: ts.PropertySignatureDeclaration): readonly Logged[] {
   if (type === undefined || !ts.isUnionTypeNode(type)) return [];
   return type.types.flatMap((member) => {
     const event = ts.isLiteralTypeNode(member) ? named(member.literal) : undefined;
@@ -96,7 +95,7 @@ function readType({ type }: ts.PropertySignature): readonly Logged[] {
 }
 
 function named(node: ts.Node): RegExp | undefined {
-  if (ts.isStringLiteralLike(node)) return new RegExp(`^${node.text.replaceAll('.', '\\.')}$`);
+  if (ts.isStringLiteralLikeNode(node)) return new RegExp(`^${node.text.replaceAll('.', '\\.')}$`);
   if (!ts.isTemplateExpression(node)) return undefined;
   const rest = node.templateSpans.map(({ literal }) => `[a-z_-]+${literal.text}`).join('');
   return new RegExp(`^${(node.head.text + rest).replaceAll('.', '\\.')}$`);
@@ -104,5 +103,7 @@ function named(node: ts.Node): RegExp | undefined {
 
 function fieldNames(fields: ts.Expression | undefined): readonly string[] {
   if (fields === undefined || !ts.isObjectLiteralExpression(fields)) return [];
-  return fields.properties.flatMap(({ name }) => (name !== undefined && ts.isIdentifier(name) ? [name.text] : []));
+  return fields.properties.flatMap((field) =>
+    !ts.isSpreadAssignment(field) && ts.isIdentifier(field.name) ? [field.name.text] : [],
+  );
 }

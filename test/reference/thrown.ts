@@ -1,5 +1,5 @@
 // Finds every FarmError code in the source: literals, conditional expressions and call arguments.
-import ts from 'typescript';
+import * as ts from 'typescript/ast';
 import { nodes, place } from './logged.ts';
 
 export interface Thrown {
@@ -38,7 +38,7 @@ function constructorArguments(node: ts.Node): readonly ts.Expression[] {
 }
 
 function codesOf(code: ts.Expression): readonly string[] {
-  if (ts.isStringLiteralLike(code)) return [code.text];
+  if (ts.isStringLiteralLikeNode(code)) return [code.text];
   if (ts.isConditionalExpression(code)) return [...codesOf(code.whenTrue), ...codesOf(code.whenFalse)];
   return ts.isIdentifier(code) ? given(code) : [];
 }
@@ -59,7 +59,7 @@ function given(name: ts.Identifier): readonly string[] {
     const argument =
       ts.isCallExpression(node) && node.expression.getText() === called?.text ? node.arguments[at] : undefined;
     if (argument !== undefined) found.push(...codesOf(argument));
-    ts.forEachChild(node, visit);
+    node.forEachChild(visit);
   };
   if (at >= 0) visit(name.getSourceFile());
   return found;
@@ -69,5 +69,5 @@ function given(name: ts.Identifier): readonly string[] {
 function literals(type: ts.TypeNode | undefined): readonly string[] {
   if (type === undefined) return [];
   if (ts.isUnionTypeNode(type)) return type.types.flatMap(literals);
-  return ts.isLiteralTypeNode(type) && ts.isStringLiteralLike(type.literal) ? [type.literal.text] : [];
+  return ts.isLiteralTypeNode(type) && ts.isStringLiteralLikeNode(type.literal) ? [type.literal.text] : [];
 }

@@ -1,7 +1,8 @@
 // Collects the text that users may read: strings of the TypeScript source, and the lines of files that are installed.
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import ts from 'typescript';
+import * as ts from 'typescript/ast';
+import { lineOf, parseSource } from '../../scripts/parse-source.ts';
 import { top } from '../reference/logged.ts';
 
 export interface UserText {
@@ -36,26 +37,25 @@ function lines(path: string, source: string): readonly UserText[] {
 }
 
 function strings(path: string, source: string): readonly UserText[] {
-  const file = ts.createSourceFile(path, source, ts.ScriptTarget.Latest);
   const found: UserText[] = [];
   const visit = (node: ts.Node): void => {
     if (ts.isImportDeclaration(node)) return;
     const parts: ts.Node[] = [];
     const text = textOf(node, parts);
     if (text === computed) {
-      ts.forEachChild(node, visit);
+      node.forEachChild(visit);
       return;
     }
-    found.push({ place: `${path}:${file.getLineAndCharacterOfPosition(node.getStart(file)).line + 1}`, text });
+    found.push({ place: `${path}:${lineOf(node)}`, text });
     parts.forEach(visit);
   };
-  visit(file);
+  visit(parseSource(path, source));
   return found;
 }
 
 /** Joins templates and sums of strings, and adds their other expressions to `parts`. */
 function textOf(node: ts.Node, parts: ts.Node[]): string {
-  if (ts.isStringLiteralLike(node) || ts.isJsxText(node)) return node.text;
+  if (ts.isStringLiteralLikeNode(node) || ts.isJsxText(node)) return node.text;
   if (ts.isTemplateExpression(node)) {
     parts.push(...node.templateSpans.map(({ expression }) => expression));
     return [node.head, ...node.templateSpans.map(({ literal }) => literal)].map(({ text }) => text).join(computed);
