@@ -18,7 +18,7 @@ export const extendUnit: Extension = (command) => {
   });
 };
 
-export function rebuildUnits(farm: Pick<Farm, 'directory' | 'name'>, program: readonly string[]): readonly UnitFile[] {
+function rebuildUnits(farm: Pick<Farm, 'directory' | 'name'>, program: readonly string[]): readonly UnitFile[] {
   const values = farmValues(farm, program);
   return [unitFile('farm-rebuild.service', service, values), unitFile('farm-rebuild.timer', timer, values)];
 }

@@ -36,11 +36,7 @@ export const doctor: DoctorCheck = async ({ farm, status, facts }) => [
 ];
 
 /** Returns no finding for a farm without a queue. */
-export async function batchFindings(
-  farm: Farm,
-  statuses: readonly NodeStatus[],
-  now: number,
-): Promise<readonly Finding[]> {
+async function batchFindings(farm: Farm, statuses: readonly NodeStatus[], now: number): Promise<readonly Finding[]> {
   if (farm.batch === undefined) return [];
   const clashes = accountClashes(farm).map((message) =>
     warning(message, 'Slurm runs jobs by uid, so give the user the same name and uid in farm.yaml as on the server'),
