@@ -54,7 +54,7 @@ export function openCheckpointStore(ready: () => Promise<string>) {
   async function checkpoints(key: string): Promise<readonly StoredCheckpoint[]> {
     const jobDirectory = await jobDirectoryOf(key);
     const found: StoredCheckpoint[] = [];
-    for (const number of numbersIn(await namesIn(jobDirectory)).toReversed()) {
+    for (const number of [...numbersIn(await namesIn(jobDirectory))].reverse()) {
       const directory = join(jobDirectory, String(number));
       const checkpoint = await readRecord(directory);
       if (checkpoint !== undefined) found.push({ ...checkpoint, number, directory });

@@ -78,7 +78,7 @@ export class RecentWork {
 
   /** Returns what the threads beside its busiest one have done. Threads that take turns are busy too. */
   otherThreads(): OtherThreads {
-    const [busiest, ...others] = this.growth().toSorted((a, b) => b.ranMs - a.ranMs);
+    const [busiest, ...others] = [...this.growth()].sort((a, b) => b.ranMs - a.ranMs);
     const ranMs = others.reduce((sum, each) => sum + each.ranMs, 0);
     if (busiest === undefined || ranMs <= 0) return 'asleep';
     const wakeUps = others.reduce((sum, each) => sum + each.turns, 0);
@@ -132,8 +132,8 @@ const noOwner = -1;
  * and the agent, for an RCU grace period. See proc_pid_fdinfo(5) and proc_locks(5).
  */
 function holdsFileLock(pid: number): boolean {
-  return numbersIn(`/proc/${pid}/fdinfo`)
-    .toSorted((a, b) => a - b)
+  return [...numbersIn(`/proc/${pid}/fdinfo`)]
+    .sort((a, b) => a - b)
     .slice(0, maxDescriptors)
     .some((descriptor) => ownersOfLocks(pid, descriptor).some((owner) => owner === pid || owner === noOwner));
 }

@@ -98,7 +98,7 @@ export function jobMeter(
     lastRound = now();
     const all = [...jobs.values()];
     const calls = all.some(({ job }) => job.spec.home !== self) ? callsSince(elapsed) : undefined;
-    const due = all.toSorted((one, other) => (one.work?.at ?? -1) - (other.work?.at ?? -1)).slice(0, jobsPerRound);
+    const due = [...all].sort((one, other) => (one.work?.at ?? -1) - (other.work?.at ?? -1)).slice(0, jobsPerRound);
     for (const hosted of due) {
       const sinceSample = Math.max(elapsed, lastRound - (hosted.work?.at ?? hosted.since));
       await measure(hosted, sinceSample, contention, callsOf(hosted, calls));
