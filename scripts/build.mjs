@@ -11,12 +11,14 @@ import { noticesOf } from './licences.mjs';
 import { flag, readOptions } from './options.mjs';
 import { packMosrun } from './pack-mosrun.mjs';
 import { pruneImports } from './prune-imports.mjs';
-import { isBuilt, top } from './ready.mjs';
+import { isBuilt, requireNode, top } from './ready.mjs';
 import { separateZodMini } from './separate-zod-mini.mjs';
 import { settingsChunk } from './settings-chunk.mjs';
 
 const { values } = readOptions(import.meta.url, { metafile: flag, 'if-changed': flag });
 
+// An older Node.js could not run the new build, so it keeps the one that it has.
+requireNode();
 waitForOtherBuilds();
 // The build that this one has waited for may have done the work, and its caller now reads dist/.
 if (values['if-changed'] && isBuilt()) process.exit(0);

@@ -220,7 +220,7 @@ export function ready(packages) {
 }
 
 /** npm only warns of `engines`, and an older Node.js would fail much later, with a message that does not name the cause. */
-function requireNode() {
+export function requireNode() {
   const { engines } = JSON.parse(readFileSync(join(top, 'package.json'), 'utf8'));
   const needed = Number(engines.node.replace('>=', ''));
   if (Number.parseInt(process.versions.node, 10) >= needed) return;

@@ -126,7 +126,7 @@ await runInParallel('checks', [
 ]);
 exitIfFailed();
 if (wanted.includes('unit')) await vitest('unit', '--maxWorkers', '2');
-// The agent runs on the Node.js of its image. Vitest cannot run on 18 and 20, which the boot tests cover.
+// The agent runs on the Node.js of its image. Vitest cannot run on older ones than these; the boot tests cover 20.
 for (const major of ['22', '24']) {
   if (!wanted.includes(`node${major}`)) continue;
   const path = `PATH=${installNode(major)}:${process.env['PATH']}`;

@@ -55,3 +55,11 @@ it('says only that a fresh clone is not built', () => {
   rmSync(join(clone, 'dist'), { recursive: true });
   expect(farm()).toMatchObject({ status: 2, stderr: expect.stringMatching(/^farm: the program is not built/) });
 });
+
+it('still runs the old build on an old Node.js, but refuses a new one there', () => {
+  write('older.cjs', "Object.defineProperty(process.versions, 'node', { value: '20.19.2' });");
+  const onOldNode = () => run('--require', join(clone, 'older.cjs'), join(clone, 'bin/farm'), '--json');
+  expect(onOldNode()).toEqual(silent);
+  write('dist/cli/version', '2.0.0');
+  expect(onOldNode()).toEqual({ status: 2, stdout: '', stderr: expect.stringMatching(/20.19.2, which is too old/) });
+});

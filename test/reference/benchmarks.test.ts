@@ -34,8 +34,9 @@ describe('the commands of the pages', () => {
 
   /** Like a fresh clone, it has no node_modules, dist or .farm. */
   const clone = mkdtempSync(join(tmpdir(), 'farm-benchmarks-'));
+  const files = ['bench', 'package.json', 'scripts'];
   beforeAll(() => {
-    for (const folder of ['scripts', 'bench']) cpSync(join(top, folder), join(clone, folder), { recursive: true });
+    for (const name of files) cpSync(join(top, name), join(clone, name), { recursive: true });
   });
   afterAll(() => rmSync(clone, { recursive: true }));
 
@@ -47,7 +48,7 @@ describe('the commands of the pages', () => {
       encoding: 'utf8',
     });
     expect({ status, stderr }).toEqual({ status: 2, stderr: expect.stringMatching(/needs? root|dpkg is missing/) });
-    expect(readdirSync(clone).sort()).toEqual(['bench', 'scripts']);
+    expect(readdirSync(clone).sort()).toEqual(files);
   }
 
   it('include every benchmark of package.json', () => {

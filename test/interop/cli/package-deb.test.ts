@@ -196,12 +196,13 @@ describe('the Debian package', () => {
     expect(withNodes(chooser(), versions)).toEqual({ status: 2, stdout: '', stderr });
   });
 
-  it("lets the units that name the system's Node.js for farm choose one, and changes no other", () => {
+  const namedNodes = ['/usr/bin/node', '/usr/local/bin/node', '/root/.nvm/versions/node/v20.19.0/bin/node'];
+  it.each(namedNodes)('lets the units that run the package by %s choose a Node.js, and changes no other', (node) => {
     const system = mkdtempSync(join(work, 'system-'));
     const units = join(system, 'etc/systemd/system');
     const other = 'ExecStart=/usr/bin/node /opt/farm/bin/farm serve\n';
     mkdirSync(units, { recursive: true });
-    writeFileSync(join(units, 'farm.service'), 'ExecStart=/usr/bin/node /usr/share/farm/bin/farm -C /srv/a serve\n');
+    writeFileSync(join(units, 'farm.service'), `ExecStart=${node} /usr/share/farm/bin/farm -C /srv/a serve\n`);
     writeFileSync(join(units, 'other.service'), other);
     const postinst = dpkg('-I', deb, 'postinst').replace('/run/systemd/system', join(system, 'absent'));
     const env = { ...process.env, DPKG_ROOT: system };
