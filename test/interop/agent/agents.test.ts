@@ -22,8 +22,8 @@ import {
   runAgent,
 } from '../../agent/launch.ts';
 
-/** An idle V8 takes about 50 MiB, mostly the node binary. A Debian node can spare this much. */
-const residentMax = 80;
+/** The agent takes 85 MiB on the Node.js 26 that runs these tests, two thirds of it for the node binary. */
+const residentMax = 100;
 
 const port = 5428;
 let place: AgentWorkspace;

@@ -82,7 +82,7 @@ describe('farm serves DHCP, TFTP, HTTP and NFS', { timeout: 600_000 }, () => {
   });
 
   test('from the tarball, without npm', async () => {
-    const script = ['mkdir -p', 'tar -x', 'ln -s'].map((word) => documented(word)).join('\n');
+    const script = ['mkdir -p', 'tar -xzf', 'ln -s'].map((word) => documented(word)).join('\n');
     await expectToServe(await install('newest', ['mkdir', 'tar', 'gzip', 'ln'], script));
   });
 

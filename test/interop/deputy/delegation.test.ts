@@ -1,6 +1,5 @@
 // A guest uses delegated files on its own node, with the results that it would get at home. The home sees the files of
 // /srv/files through overlay mounts, which have inodes of their own, as a network file system has.
-
 import { execFileSync, spawn } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -12,7 +11,6 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import type { Protection } from '../../../src/agent/jobs/adoption/state-files.ts';
 import { Mover } from '../../support/deputy/moves.ts';
 import { compileDeputy, compileTimeoutMs } from '../../support/deputy/program.ts';
-import { nextLine } from '../../support/next-line.ts';
 
 const top = mkdtempSync(join(tmpdir(), 'farm-delegation-'));
 const program = join(top, 'farm-deputy');
@@ -65,7 +63,7 @@ async function startWithFile(directory: string, flags = 'os.O_RDONLY') {
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
   const run = async (expression: string): Promise<string> => {
     child.stdin.write(`${expression}\n`);
-    return nextLine(lines);
+    return (await lines.next()).value!;
   };
   await lines.next();
   await run(`(f := os.open('${path}', ${flags}))`);

@@ -1,7 +1,6 @@
 // Drives memory.py, which evaluates one Python expression for each line of its input.
 import { createInterface } from 'node:readline';
 import { expect, onTestFinished } from 'vitest';
-import { nextLine } from '../next-line.ts';
 import type { Mover } from './moves.ts';
 import { startPython } from './started.ts';
 
@@ -9,11 +8,12 @@ export async function startInterpreter() {
   const started = await startPython('memory');
   const lines = createInterface(started.child.stdout)[Symbol.asyncIterator]();
   onTestFinished(() => expect(started.mover.errors).toBe(''));
+  const nextLine = async (): Promise<string> => (await lines.next()).value!;
   function run(expression: string): Promise<string> {
     started.child.stdin.write(`${expression}\n`);
-    return nextLine(lines);
+    return nextLine();
   }
-  return { ...started, run, nextLine: () => nextLine(lines) };
+  return { ...started, run, nextLine };
 }
 
 export function loseNode(mover: Mover) {

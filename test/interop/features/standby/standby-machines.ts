@@ -9,7 +9,6 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { vi } from 'vitest';
 import { isInstalled } from '../../../../src/base/processes.ts';
-import { nextLine } from '../../../support/next-line.ts';
 import { ip, makeSpaces, removeNamespaces } from '../../support/namespaces.ts';
 
 export const project = fileURLToPath(new URL('../../../..', import.meta.url));
@@ -228,6 +227,6 @@ export function startNode(space: string, program: string, address: string): (...
   const answers = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
   return async (...words) => {
     child.stdin.write(`${JSON.stringify(words)}\n`);
-    return JSON.parse(await nextLine(answers));
+    return JSON.parse((await answers.next()).value!);
   };
 }
