@@ -23,7 +23,7 @@ export function measureCpuTime(side: Side): (lab: Lab) => Promise<CpuTime> {
       .split('\n');
     const used = { servers: 0, machines: 0, others: busySeconds() - before };
     for (const { name, parent, seconds } of stats.map(parseStat)) {
-      const isSupervisor = parent === 1 && /^(node|MainThread)$/.test(name);
+      const isSupervisor = parent === 1 && /^node-MainThread$/.test(name);
       if (name.startsWith('qemu-')) used.machines += seconds;
       else if (side.programs.test(name) && !isSupervisor) used.servers += seconds;
       used.others -= seconds;

@@ -70,9 +70,9 @@ export function farmSide({ directory, farm, network, version }: BenchFarm): Side
       command: process.execPath,
       args: [commandPath, '-C', directory, 'serve', '--log-format', 'json', '--kernel-args', labKernelArgs],
     },
-    /** Node.js 22 and later name the main thread `MainThread`. */
-    nfsProcess: /^(node|MainThread)$/,
-    programs: /^(node|MainThread|wireguard-go)$/,
+    /** Node.js names its main thread `node-MainThread`. */
+    nfsProcess: /^node-MainThread$/,
+    programs: /^(node-MainThread|wireguard-go)$/,
     root: () => `${sealed ? tunnelAddress : network.server}:/${version}`,
     async prepare(nodes) {
       for (const name of ['private', 'observed', tunnelsFile])

@@ -85,7 +85,7 @@ describe('diskless machines', () => {
   it("have only farm's servers on their network", async () => {
     const listeners = (await lab.exec('ss', ['-Hlnup'])).toString() + (await lab.exec('ss', ['-Hlntp'])).toString();
     expect(listeners).toContain(':67 ');
-    for (const line of listeners.trim().split('\n')) expect(line).toMatch(/users:\(\("(node|MainThread)"/);
+    for (const line of listeners.trim().split('\n')) expect(line).toMatch(/users:\(\("node-MainThread"/);
   });
 
   it('write to private trees and leave the image alone', async () => {
