@@ -31,6 +31,7 @@ beforeAll(async () => {
     'dbus',
     'procps',
     'openssh-client',
+    ...['mmdebstrap', 'squashfs-tools', 'xz-utils', 'zstd', 'kmod'],
   ]);
   server = await startFreshServer({ systemd: true, root });
   const build = (source: string, ...options: readonly string[]) =>
