@@ -166,6 +166,8 @@ function overrides(root) {
     // Whoever has Node.js has the C library.
     ...(hasNode ? [] : ['farm: missing-dependency-on-libc *\n']),
     `farm: wrong-path-for-interpreter ${nodeChooser} *\n`,
+    // The server's Node.js is not Debian's, and the agent's is that of the nodes.
+    'farm: missing-dep-for-interpreter * (does not satisfy nodejs:any) *\n',
   ];
   if (hasNode) lines.push(...nodeOverrides().map((override) => `farm: ${override}\n`));
   write(join(root, 'usr/share/lintian/overrides/farm'), lines.join(''));
