@@ -32,9 +32,15 @@ export function installFromConda(prefix, words) {
   const source = ['--override-channels', '--channel', 'conda-forge', '--platform', 'linux-64'];
   // OpenSSL would otherwise read its settings and modules from the path of this build, which anybody could create.
   const place = ['--prefix', prefix, '--relocate-prefix', nodeDirectory];
-  execFileSync('micromamba', ['create', '--yes', '--quiet', ...source, ...place, ...words], {
-    stdio: ['ignore', 2, 2],
-  });
+  // With --quiet, micromamba does not say why it has failed.
+  const { status, stdout, stderr, error } = spawnSync(
+    'micromamba',
+    ['create', '--yes', ...source, ...place, ...words],
+    {
+      encoding: 'utf8',
+    },
+  );
+  if (status !== 0) throw new Error(`micromamba cannot fetch Node.js:\n${error?.message ?? stdout + stderr}`);
   const files = linkedFiles(prefix);
   const owned = files.map((path) => relative(realpathSync(prefix), realpathSync(join(prefix, path))));
   /** @type {Installed[]} */

@@ -45,8 +45,16 @@ export function commandName(): string {
  * each start, so that the unit outlasts a change of that.
  */
 export function farmCommandLine(): readonly string[] {
-  const [, interpreter = process.execPath] = /^#!(\S+)\n/.exec(readFileSync(commandPath, 'utf8')) ?? [];
+  const [, interpreter = lastingNodePath()] = /^#!(\S+)\n/.exec(readFileSync(commandPath, 'utf8')) ?? [];
   return [interpreter, realpathSync(commandPath)];
+}
+
+/**
+ * Returns the first of `paths` that leads to the running Node.js, or else its own path. That often has the version in
+ * it, as in /opt/node-v26.1.0, and so ends with the next update.
+ */
+export function lastingNodePath(paths: readonly string[] = ['/usr/local/bin/node', '/usr/bin/node']): string {
+  return paths.find((path) => existsSync(path) && realpathSync(path) === process.execPath) ?? process.execPath;
 }
 
 /** Reads the template of the iPXE script. */

@@ -36,6 +36,7 @@ import {
   oldImageFinding,
   programFinding,
 } from '../../doctor/doctor-programs.ts';
+import { unitFindings } from '../../doctor/doctor-units.ts';
 import { gatherUpgradeFacts, upgradeFindings } from '../../doctor/doctor-upgrade.ts';
 import { type Finding, findingJson, withoutDoctorHint } from '../../doctor/finding.ts';
 import { lackingDeviceFindings } from '../../doctor/hardware/lacking-devices.ts';
@@ -46,7 +47,7 @@ import { imageSecretFindings } from '../../doctor/images/image-secrets.ts';
 import { imagesLacking } from '../../doctor/images-lacking.ts';
 import { failedSharedPathFindings } from '../../doctor/shared-space.ts';
 import type { Feature } from '../../feature.ts';
-import { isServiceEnabled } from '../../host/systemd/unit-install.ts';
+import { isServiceEnabled, unitsDirectory } from '../../host/systemd/unit-install.ts';
 import { packProgram } from '../../image/boot/boot-pack.ts';
 import type { DamagedImage } from '../../image/manifest.ts';
 import { imageFaults } from '../../image-store/image-faults.ts';
@@ -62,7 +63,7 @@ import { directoryNote } from '../directory-note.ts';
 import { conflictSummary } from '../farm-conflicts.ts';
 import { fetchStatus } from '../farm-status.ts';
 import { farmDirectory } from '../options.ts';
-import { builtinOverlays, version } from '../package.ts';
+import { builtinOverlays, farmCommandLine, version } from '../package.ts';
 import { hasCriuLibrary, hasDeputyProgram } from '../program-files.ts';
 import { type JsonOption, report } from '../report.ts';
 import { table } from '../text.ts';
@@ -123,6 +124,7 @@ export function doctorCommand(features: readonly Feature[]): Command {
           isServiceEnabled: isService,
           damagedImages: [...withheldImages(farm), ...damaged],
         }),
+        ...unitFindings(unitsDirectory, farmCommandLine()),
         ...upgradeFindings(
           farm,
           status,
