@@ -79,6 +79,15 @@ test.each(['merged', 'separate'] as const)('a job gets SIGPIPE once its output h
   expect(await job.ended).toMatchObject({ status: 141 });
 });
 
+// The pages of a large job can take many minutes to arrive, and the roots of other homes are unmounted meanwhile.
+test("a job that is still arriving uses its home's root, until it is dropped", async () => {
+  number += 1;
+  const arrival = await engine.receive({ ...plainSpec(number, 'n1'), home: 7, mounts: [] });
+  expect(engine.homes()).toContain(7);
+  await arrival.drop();
+  expect(engine.homes()).not.toContain(7);
+});
+
 test('a signal goes only to the program’s process group', async () => {
   const script =
     'trap "echo told; exit 9" USR1; setsid sh -c "trap \'echo disturbed\' USR1; echo up; sleep 2; echo rested" & while :; do sleep 0.1; done';

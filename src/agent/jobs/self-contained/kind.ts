@@ -76,12 +76,15 @@ export async function prepareSelfContained({
   return kind;
 }
 
-/** `homes` returns the homes of the guests that run here. */
+/** `homes` returns the homes of the jobs that run here, or are arriving. */
 export function selfContainedKind(files: JobFiles): PreparedKind & { homes(): ReadonlySet<number> } {
-  let served: Hosting | undefined;
+  let served: TakenOver | undefined;
   return {
     name: 'self-contained',
-    homes: () => new Set(served?.guests().map(({ job }) => job.spec.home)),
+    homes() {
+      if (served === undefined) return new Set();
+      return new Set([...served.hosting.guests().map(({ job }) => job.spec.home), ...served.engine.homes()]);
+    },
     async open(context, isOrdinary): Promise<OpenedKind> {
       const jobs = await takeOver(context, files, isOrdinary);
       let mosruns: MosrunProcesses | undefined;
@@ -89,7 +92,7 @@ export function selfContainedKind(files: JobFiles): PreparedKind & { homes(): Re
         serve(services) {
           const running = serve(context, files, jobs, services);
           mosruns = running.mosruns;
-          served = jobs.hosting;
+          served = jobs;
           return running.kind;
         },
         async leave() {
@@ -134,7 +137,7 @@ async function takeOver(context: JobContext, { rootOf, locate }: JobFiles, isOrd
       await delay(movePollIntervalMs, undefined, { ref: false });
     }
   }
-  return { home, tracker, hosting, move, isOrdinary };
+  return { engine, home, tracker, hosting, move, isOrdinary };
 }
 
 /** Throws a system error if the mosrun processes' directory cannot be created. */

@@ -1,10 +1,12 @@
 // Starts, freezes and restores jobs on this node with criu, and takes over the jobs of the previous agent.
 
+import { existsSync } from 'node:fs';
 import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorMessage, FarmError } from '../../../../base/errors.ts';
 import type { Log } from '../../../../base/log.ts';
 import { run } from '../../../../base/processes.ts';
+import type { JobId } from '../../../../cluster/job-id.ts';
 import type { JobSpec } from '../../../../cluster/messages/job-spec.ts';
 import {
   enableCpuController,
@@ -72,6 +74,8 @@ export interface JobEngineService extends JobEngine {
     startInit: (place: JobSlot, ends: PipeEnds) => Promise<number>,
     recorded?: (place: JobSlot) => Promise<void>,
   ): Promise<RunningJob>;
+  /** Returns the homes of the jobs that are here or on their way here, apart from those that `takeOver` has found. */
+  homes(): ReadonlySet<number>;
   /** Takes over the jobs of the previous agent; called once, before any other function. */
   takeOver(): Promise<readonly RecoveredJob[]>;
 }
@@ -95,8 +99,17 @@ export async function startJobEngine(options: JobEngineOptions): Promise<JobEngi
   await prepare(places);
   const build = (body: JobResources, sides: AgentPipeFds): Job => new Job(places, body, sides);
 
+  /** A job is here for as long as its directory exists. */
+  const homes = new Map<JobId, number>();
+  const receive = async (spec: JobSpec): Promise<Arrival> => {
+    const arrival = await Arrival.begin(places, spec, build);
+    homes.set(spec.id, spec.home);
+    return arrival;
+  };
+
   const make: JobEngineService['make'] = async (spec, startInit, recorded) => {
     const place = await createJobSlot(places, spec.id);
+    homes.set(spec.id, spec.home);
     let pipeHolder: PipeHolder | undefined;
     try {
       pipeHolder = await startHolder(
@@ -131,11 +144,15 @@ export async function startJobEngine(options: JobEngineOptions): Promise<JobEngi
     places,
     make,
     start: (spec) => make(spec, (place, ends) => launch(places, spec, place, ends, initProgramFor(spec))),
-    receive: (spec) => Arrival.begin(places, spec, build),
+    receive,
+    homes() {
+      for (const id of homes.keys()) if (!existsSync(join(jobs, id))) homes.delete(id);
+      return new Set(homes.values());
+    },
     async restart(spec, directory) {
       const tree = await readSavedTree(directory);
       if (tree !== undefined) return make(spec, (place, ends) => restoreTree(places, spec, place, ends, tree));
-      const arrival = await Arrival.begin(places, spec, build);
+      const arrival = await receive(spec);
       await arrival.restoreFrom(directory);
       return arrival.run();
     },

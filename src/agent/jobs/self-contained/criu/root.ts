@@ -15,7 +15,7 @@ import type { RootsServer } from '../locks/roots-server.ts';
 /** Mount points are named `HOME` (node number), or `HOME-ADDRESS` if dedicated to one job. */
 export const rootsDirectory = '/run/farm-agent/roots';
 
-/** Unused roots are unmounted periodically, after a grace period for the job to arrive. */
+/** Unused roots are unmounted periodically, after a grace period for the job to be set up. */
 const sweepIntervalMs = 30_000;
 const graceMs = 120_000;
 
@@ -65,7 +65,7 @@ export function kernelMounts(server: Pick<RootsServer, 'mount'>): RootMounts {
 export interface RootsOptions {
   readonly self: number;
   readonly mounts: RootMounts;
-  /** Returns the home nodes of all jobs on this node. */
+  /** Returns the home nodes of all jobs on this node, also of those that are still arriving. */
   readonly inUse: () => ReadonlySet<number>;
   readonly log: Log;
   /** Directory in which the roots are mounted. Default: /run/farm-agent/roots. */
