@@ -36,10 +36,10 @@ export async function type(
     const text = screen();
     if (text.length > last.length) last = { length: text.length, atMs: performance.now() };
     if (performance.now() - last.atMs > silenceMs) throw new Error(`${command} is silent after:\n${text.slice(-1000)}`);
-    const [question] = /.*\[y\/n\] $/i.exec(text) ?? [];
-    if (question !== undefined && !answered.has(question)) {
-      answered.add(question);
-      server.type(agrees || shown.split('\n').includes(`${question}y`) ? 'y' : '');
+    const lastLine = text.slice(text.lastIndexOf('\n') + 1);
+    if (/\[y\/n\] $/i.test(lastLine) && !answered.has(lastLine)) {
+      answered.add(lastLine);
+      server.type(agrees || shown.split('\n').includes(`${lastLine}y`) ? 'y' : '');
     }
     for (const [sign, react] of waiting) if (sign.test(text) && waiting.delete(sign)) react();
     return prompt.test(text);
