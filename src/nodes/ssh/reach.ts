@@ -16,8 +16,9 @@ export function withNodeAccess(
   make: (login: Login) => NodeCall,
 ): NodeCall {
   const key = loginKeyFile(directory);
-  const call = make({ user, knownHosts, identity: user === 'root' && isReadable(key) ? key : undefined });
+  const identity = user === 'root' && isReadable(key) ? key : undefined;
   const lab = readProcess(labDirectory(directory));
+  const call = make({ user, knownHosts, identity, isInLab: lab !== undefined });
   if (lab === undefined) return call;
   if (lab.hasServerVm) refuseForServerVm('ssh cannot reach the nodes');
   const enter = networkOptions(lab.pid);

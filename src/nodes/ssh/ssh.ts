@@ -13,6 +13,8 @@ export interface Login {
   readonly knownHosts: KnownHosts;
   /** Path of the farm's own key, if it is to be offered. */
   readonly identity?: string | undefined;
+  /** True if the nodes are the virtual machines of a lab. */
+  readonly isInLab: boolean;
 }
 
 /** Returns the command to run for a node. */
@@ -24,13 +26,19 @@ export type NodeCall = (node: Pick<Node, 'name' | 'address'>) => {
 /** ssh(1)'s exit status on connection failure. The remote command may return it too. */
 export const unreachable = 255;
 
-/** The first login starts sshd and the user's systemd, which takes a minute on a busy or emulated node. */
-const timeoutOptions = ['-o', 'ConnectTimeout=60', '-o', 'ServerAliveInterval=10', '-o', 'ServerAliveCountMax=9'];
+/** A node starts sshd only for its first login, which is slow while the node is busy. */
+const connectTimeoutSeconds = 60;
+/** An emulated PC on a busy host can need over a minute for that, above all while its agent is starting. */
+const labConnectTimeoutSeconds = 300;
+
+/** A login also starts the user's systemd, which takes a minute on a busy or emulated node. */
+const keepAliveOptions = ['-o', 'ServerAliveInterval=10', '-o', 'ServerAliveCountMax=9'];
 
 const usualKeys = ['~/.ssh/id_ed25519', '~/.ssh/id_ecdsa', '~/.ssh/id_rsa'];
 
 /** Returns non-interactive ssh and scp options. A wrong host key is rejected. */
-export function connectionOptions({ name }: Pick<Node, 'name'>, { knownHosts, identity }: Login): readonly string[] {
+export function connectionOptions({ name }: Pick<Node, 'name'>, login: Login): readonly string[] {
+  const { knownHosts, identity, isInLab } = login;
   // Naming a key disables ssh's defaults. `%` starts a token in ssh_config(5).
   const keys = identity === undefined ? [] : [identity.replaceAll('%', '%%'), ...usualKeys];
   const identities = keys.flatMap((path) => ['-o', `IdentityFile="${path}"`]);
@@ -39,7 +47,9 @@ export function connectionOptions({ name }: Pick<Node, 'name'>, { knownHosts, id
     'BatchMode=yes',
     '-o',
     'LogLevel=ERROR',
-    ...timeoutOptions,
+    '-o',
+    `ConnectTimeout=${isInLab ? labConnectTimeoutSeconds : connectTimeoutSeconds}`,
+    ...keepAliveOptions,
     ...hostKeyOptions(name, knownHosts),
     ...identities,
   ];

@@ -5,6 +5,8 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { cpCommand } from '../../../src/cli/nodes/cp.ts';
 import { sshCommand } from '../../../src/cli/nodes/ssh.ts';
+import { labDirectory } from '../../../src/config/directory.ts';
+import { writeProcess } from '../../../src/lab/lab-process.ts';
 import { foldOutputs } from '../../../src/nodes/ssh/ssh.ts';
 import { fakeProgram } from '../../support/on-path.ts';
 import { type CommandResult, runCommand } from '../../support/run-command.ts';
@@ -72,6 +74,19 @@ describe('farm ssh', () => {
         ],
       ],
     ]);
+  });
+
+  it("waits longer for a lab's emulated PC than for a real one", async () => {
+    const secondsOf = (call: readonly string[] = []): number => Number(/ConnectTimeout=(\d+)/.exec(call.join())?.[1]);
+    await farmSsh('n2', '--', 'ls');
+    const nsenter = fakeProgram('nsenter', '');
+    onTestFinished(nsenter.remove);
+    const lab = labDirectory(directory);
+    mkdirSync(lab);
+    onTestFinished(() => rmSync(lab, { recursive: true }));
+    writeProcess(lab, process.pid, false);
+    expect((await farmSsh('n2', '--', 'ls')).status).toBe(0);
+    expect(secondsOf(nsenter.calls().at(-1))).toBeGreaterThan(secondsOf(ssh.calls().at(-1)));
   });
 
   it('trusts only the farm’s host keys, if it has them', async () => {
