@@ -20,7 +20,7 @@ test/interop/features/school/school-model.test.ts: { load: single, measured: 9.3
 test/long/account-ids.test.ts: { load: single, measured: 5.8 }
 test/long/adoption.test.ts: { load: light, measured: 5.6 }
 test/long/batch-boots.test.ts: { load: multi, measured: 7.1, shares: batch-images }
-test/long/batch-reboot.test.ts: { load: light, estimated: 3, shares: batch-roots }
+test/long/batch-reboot.test.ts: { load: light, measured: 3.4, shares: batch-roots }
 test/long/batch-recipes.test.ts: { load: single, measured: 3.5 }
 test/long/batch-server.test.ts: { load: single, measured: 4.1, shares: batch-images }
 test/long/batch.test.ts: { load: light, measured: 9.5, shares: batch-roots }
@@ -28,8 +28,8 @@ test/long/bench-smokes.test.ts: { load: multi, measured: 9.4 }
 test/long/builds.test.ts: { load: single, measured: 10.8 }
 test/long/classroom.test.ts: { load: multi, estimated: 25, shares: classroom }
 test/long/clock-outage.test.ts: { load: light, measured: 5.7 }
-test/long/cluster.test.ts: { load: alone, estimated: 4, shares: saved-nodes }
-test/long/container.test.ts: { load: alone, estimated: 15 }
+test/long/cluster.test.ts: { load: alone, measured: 5.7, shares: saved-nodes }
+test/long/container.test.ts: { load: alone, measured: 17.2 }
 test/long/differential.test.ts: { load: single, estimated: 15 }
 test/long/ending-jobs.test.ts: { load: multi, measured: 2.7 }
 test/long/engine.test.ts: { load: multi, measured: 6, shares: saved-nodes }
@@ -79,7 +79,7 @@ test/long/unattended.test.ts: { load: multi, measured: 19.5 }
 test/long/unplugged-pc.test.ts: { load: light, measured: 2.9 }
 test/long/upgrade-open-files.test.ts: { load: multi, estimated: 8, shares: release-0.4.0 }
 test/long/upgrade-package.test.ts: { load: single, estimated: 3, shares: release-0.4.0 }
-test/long/upgrade-previous.test.ts: { load: multi, estimated: 12 }
+test/long/upgrade-previous.test.ts: { load: multi, measured: 19.8 }
 test/long/upgrade-sealed.test.ts: { load: multi, measured: 7.7 }
 test/long/upgrade.test.ts: { load: multi, measured: 17 }
 test/long/weekly-rebuild.test.ts: { load: single, measured: 1.2 }
