@@ -77,15 +77,22 @@ async function asTeacher(pc: string, command: string, expected: RegExp): Promise
   const teacher = sitAt(lab, pc);
   const log = () => readFileSync(lab.consoleLog(pc), 'latin1');
   // The console's log also has earlier logins, so only what follows a line counts.
-  const types = async (line: string, answer: RegExp): Promise<void> => {
+  const types = async (line: string, answer: RegExp): Promise<string> => {
     const { length } = log();
     teacher.type(line);
     await expect.poll(() => log().slice(length), patiently).toMatch(answer);
+    return log().slice(length);
+  };
+  // login(1) gives up after a minute, which an emulated desktop that has just booted can exceed on a busy host.
+  const timedOut = /login: timed out/;
+  const logsIn = async (): Promise<boolean> => {
+    await types('', new RegExp(`${pc} login: `));
+    if (timedOut.test(await types('ann', new RegExp(`Password: |${timedOut.source}`)))) return false;
+    return !timedOut.test(await types(typedPassword, new RegExp(`ann@${pc}:.*\\$ |${timedOut.source}`)));
   };
   try {
-    await types('', new RegExp(`${pc} login: `));
-    await types('ann', /Password: /);
-    await types(typedPassword, new RegExp(`ann@${pc}:.*\\$ `));
+    const isLoggedIn = (await logsIn()) || (await logsIn());
+    expect(isLoggedIn, `the login on ${pc} has timed out twice`).toBe(true);
     await types(`${command}; exit`, expected);
   } finally {
     teacher.leave();
