@@ -8,7 +8,7 @@ import { parseDocument } from 'yaml';
 import type { Running, Server } from '../interop/features/standby/standby-machines.ts';
 import { hashPassword } from '../support/crypt.ts';
 import { kernelArgs, top } from '../support/farm-under-test.ts';
-import { install, pack, releasedImages, releasedPackage } from '../support/released-package.ts';
+import { earlierNode, install, pack, releasedImages, releasedPackage } from '../support/released-package.ts';
 import { type EmulatedPc, netbootArguments, until } from './failover/emulated-pc.ts';
 import { farmOn, nodeStatus, StandbyRoom, shellReady } from './failover/standby-room.ts';
 
@@ -55,8 +55,8 @@ describe('an upgrade of a sealed school', { timeout: 1_800_000 }, () => {
   const asAnn = (line: string) =>
     pcs.n1.run(`cd /; echo secret-ann | setpriv --reuid nobody --regid nogroup --clear-groups su - ann -c '${line}'`);
 
-  async function serve(): Promise<void> {
-    serving = room.one.start('farm -C /srv/lab serve');
+  async function serve(node: string): Promise<void> {
+    serving = room.one.start(`'${node}' '${program}' -C /srv/lab serve`);
     await serving.prints('serve.ready');
   }
 
@@ -93,7 +93,7 @@ describe('an upgrade of a sealed school', { timeout: 1_800_000 }, () => {
   afterAll(() => room?.close());
 
   it('begins with a class in its second year, a handout, a moved program and a standby', async () => {
-    await serve();
+    await serve(await earlierNode());
     await farmOn(room.one, 'user import /srv/lab/7a.csv');
     await farmOn(room.one, 'user import /srv/lab/8a.csv --new-year --yes');
     await farmOn(room.one, 'user teach ann 8a');
@@ -117,7 +117,7 @@ describe('an upgrade of a sealed school', { timeout: 1_800_000 }, () => {
     text.setIn(['profiles', 'default', 'always_on'], true);
     text.set('trusted_nodes', 'n2');
     room.one.put('farm.yaml', String(text));
-    await serve();
+    await serve(process.execPath);
     await countsAway(room.one);
     expect(await farmOn(room.one, 'status')).toContain('Sealed.');
   });

@@ -3,10 +3,11 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { FindingJson } from '../../src/doctor/finding.ts';
 import type { JobOverview } from '../../src/nodes/jobs/messages.ts';
+import { earlierNode } from '../support/released-package.ts';
 import { ReleasedLab } from './upgrade/released-lab.ts';
 
 const names = ['n1', 'n2', 'n3'];
-const lab = new ReleasedLab('50022bf', names);
+const lab = new ReleasedLab('50022bf', names, await earlierNode());
 const { farm, farmJson, on, reboot, versionsInCluster } = lab;
 const patiently = { timeout: 600_000, interval: 2000 };
 

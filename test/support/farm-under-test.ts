@@ -97,10 +97,11 @@ export function programsOf(
   directory: string,
   program = command,
   args = kernelArgs,
+  node = process.execPath,
 ): { readonly serve: ServeCommand; readonly supervisor: string } {
   return {
     serve: {
-      command: process.execPath,
+      command: node,
       args: [program, '-C', directory, 'serve', '--log-format', 'json', '--kernel-args', args],
     },
     supervisor,
@@ -116,6 +117,7 @@ export async function labOf(
     powerOn,
     tpm = false,
     program,
+    node,
     masksNothing = false,
     router,
   }: {
@@ -125,6 +127,8 @@ export async function labOf(
     readonly tpm?: boolean;
     /** Another `farm` to serve with. */
     readonly program?: string;
+    /** Another Node.js for the server. */
+    readonly node?: string;
     /** Starts the units that a lab leaves out, as a real PC does. */
     readonly masksNothing?: boolean;
     /** Adds a router, whose dnsmasq gets these further options. */
@@ -148,7 +152,7 @@ export async function labOf(
       nodes.flatMap(({ name, mac }) =>
         mac === undefined ? [] : [{ name, mac, memoryMiB, tpm, firmware: 'bios' as const }],
       ),
-    ...programsOf(directory, program, masksNothing ? `${emulationKernelArgs} ${patientDevices}` : kernelArgs),
+    ...programsOf(directory, program, masksNothing ? `${emulationKernelArgs} ${patientDevices}` : kernelArgs, node),
     ...(powerOn === undefined ? {} : { powerOn }),
   });
 }

@@ -1,6 +1,6 @@
 // A lab whose farm and image a released version has made, and whose program can be replaced while it runs.
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { type Document, parseDocument } from 'yaml';
@@ -16,14 +16,20 @@ export class ReleasedLab {
   private readonly names: readonly string[];
   private readonly scratch: string;
   private readonly program: string;
+  private readonly releasedNode: string;
+  /** The lab restarts its server by one command line, so this link says which Node.js that runs. */
+  private readonly nodeLink: string;
   private lab: Lab | undefined;
 
-  constructor(commit: string, names: readonly string[]) {
+  /** `releasedNode` is the Node.js on which the released server runs. */
+  constructor(commit: string, names: readonly string[], releasedNode = process.execPath) {
     this.commit = commit;
     this.names = names;
+    this.releasedNode = releasedNode;
     this.scratch = join(top, '.farm', `upgrade-${commit}`);
     this.directory = join(this.scratch, 'lab');
     this.program = join(this.scratch, 'prefix/bin/farm');
+    this.nodeLink = join(this.scratch, 'node');
   }
 
   /** `configure` can change farm.yaml before the nodes boot. */
@@ -31,7 +37,7 @@ export class ReleasedLab {
     const { scratch, directory, program } = this;
     rmSync(scratch, { recursive: true, force: true });
     mkdirSync(scratch, { recursive: true });
-    install(scratch, releasedPackage(this.commit));
+    this.installReleased();
     const network = ['--interface', 'farm0', '--address', '10.11.0.1/24', '--range', '10.11.0.11-10.11.0.99'];
     run(scratch, program, 'init', directory, ...network);
     run(scratch, 'cp', '-a', releasedImages(this.commit, program), directory);
@@ -42,7 +48,7 @@ export class ReleasedLab {
       config.setIn(['profiles', 'default', 'openmosix'], { adopt: 'users' });
       configure(config);
     });
-    this.lab = await labOf(directory, { program });
+    this.lab = await labOf(directory, { program, node: this.nodeLink });
   }
 
   editConfig(edit: (config: Document) => void): void {
@@ -58,10 +64,17 @@ export class ReleasedLab {
 
   installCurrent(): void {
     install(this.scratch, pack(top, this.scratch));
+    this.serveOn(process.execPath);
   }
 
   installReleased(): void {
     install(this.scratch, releasedPackage(this.commit));
+    this.serveOn(this.releasedNode);
+  }
+
+  private serveOn(node: string): void {
+    rmSync(this.nodeLink, { force: true });
+    symlinkSync(node, this.nodeLink);
   }
 
   async restartServer(signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
