@@ -26,11 +26,11 @@ test/long/batch-server.test.ts: { load: single, measured: 4.1, shares: batch-ima
 test/long/batch.test.ts: { load: light, measured: 9.5, shares: batch-roots }
 test/long/bench-smokes.test.ts: { load: multi, measured: 9.4 }
 test/long/builds.test.ts: { load: single, measured: 10.8 }
-test/long/classroom.test.ts: { load: multi, estimated: 25, shares: classroom }
+test/long/classroom.test.ts: { load: multi, measured: 49.6, shares: classroom }
 test/long/clock-outage.test.ts: { load: light, measured: 5.7 }
 test/long/cluster.test.ts: { load: alone, measured: 5.7, shares: saved-nodes }
 test/long/container.test.ts: { load: alone, measured: 17.2 }
-test/long/differential.test.ts: { load: single, estimated: 15 }
+test/long/differential.test.ts: { load: single, measured: 22.1 }
 test/long/ending-jobs.test.ts: { load: multi, measured: 2.7 }
 test/long/engine.test.ts: { load: multi, measured: 6, shares: saved-nodes }
 test/long/failing-disk.test.ts: { load: light, measured: 22.9 }
@@ -77,7 +77,7 @@ test/long/together.test.ts: { load: alone, measured: 8 }
 test/long/torture.test.ts: { load: multi, measured: 24.8, shares: small-saved-nodes }
 test/long/unattended.test.ts: { load: multi, measured: 19.5 }
 test/long/unplugged-pc.test.ts: { load: light, measured: 2.9 }
-test/long/upgrade-open-files.test.ts: { load: multi, estimated: 8, shares: release-0.4.0 }
+test/long/upgrade-open-files.test.ts: { load: multi, measured: 10.5, shares: release-0.4.0 }
 test/long/upgrade-package.test.ts: { load: single, estimated: 3, shares: release-0.4.0 }
 test/long/upgrade-previous.test.ts: { load: multi, measured: 19.8 }
 test/long/upgrade-sealed.test.ts: { load: multi, measured: 7.7 }
