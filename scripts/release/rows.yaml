@@ -15,7 +15,7 @@ scripts/test.mjs:node24: { load: alone, estimated: 3 }
 scripts/test-deb.mjs: { load: single, measured: 5.3 }
 test/interop/deputy/differential.test.ts:deep: { load: multi, measured: 5.3 }
 test/interop/agent/node-versions.test.ts: { load: single, measured: 3.1 }
-test/interop/deputy/deputy-budgets.test.ts: { load: alone, estimated: 2 }
+test/interop/deputy/deputy-budgets.test.ts: { load: alone, measured: 0.6 }
 test/interop/features/school/school-model.test.ts: { load: single, measured: 9.3 }
 test/long/account-ids.test.ts: { load: single, measured: 5.8 }
 test/long/adoption.test.ts: { load: light, measured: 5.6 }
