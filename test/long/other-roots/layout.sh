@@ -51,6 +51,8 @@ if [ "$kind" = el9 ]; then
   # Warewulf's images have no NTP client.
   find etc/systemd usr/lib/systemd usr/sbin -name 'chrony*' -delete
 else
+  # The server's Node.js needs this library. A node must work without it.
+  rm usr/lib/x86_64-linux-gnu/libatomic.so.*
   sed -i '/^CONFIG_RD_ZSTD=/d; /^CONFIG_SQUASHFS_ZSTD=/d' "$config"
   sed -i '/^Include /d' etc/ssh/sshd_config
   printf 'pool pool.invalid iburst\nmakestep 1.0 3\n' >etc/chrony.conf

@@ -8,7 +8,7 @@ packages=$packages,chrony,passwd,pamtester
 # shellcheck disable=SC2016 # mmdebstrap runs this
 merge_usr='for name in bin sbin lib lib64; do mkdir -p "$1/usr/$name" && ln -s "usr/$name" "$1/$name"; done'
 case $suite in
-  bullseye) set -- --include=squashfs-tools,xz-utils,zstd --setup-hook="$merge_usr" ;;
+  bullseye) set -- --include=libatomic1,squashfs-tools,xz-utils,zstd --setup-hook="$merge_usr" ;;
   *) set -- --include=munge ;;
 esac
 mmdebstrap --quiet --variant=apt --dpkgopt=force-unsafe-io --include="$packages" "$@" \
