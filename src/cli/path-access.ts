@@ -1,6 +1,6 @@
 // Finds the directory in a path that a user cannot traverse (path_resolution(7)).
 import { spawnSync } from 'node:child_process';
-import { existsSync, statSync } from 'node:fs';
+import { existsSync, realpathSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 
 /** Without `uid`, a user who owns no files. */
@@ -19,11 +19,16 @@ export function lookUpUserIds(user: string): UserIds {
   return uid === undefined ? unprivilegedUser : { uid, groups: numbers('-G') };
 }
 
-/** Returns the first component of `path`, including the last, that denies the user search permission. */
+/**
+ * Returns the first component of `path`, including the last, that denies the user search permission. For a symbolic
+ * link, that may be a directory above its target.
+ */
 export function firstInaccessible(path: string, ids: UserIds): string | undefined {
   const parent = dirname(path);
   const above = parent === path ? undefined : firstInaccessible(parent, ids);
   if (above !== undefined || !existsSync(path)) return above;
+  const target = realpathSync(path);
+  if (target !== path) return firstInaccessible(target, ids);
   const { mode, uid, gid } = statSync(path);
   const bit = uid === ids.uid ? 0o100 : ids.groups.includes(gid) ? 0o010 : 0o001;
   return (mode & bit) === 0 ? path : undefined;

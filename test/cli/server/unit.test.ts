@@ -1,6 +1,6 @@
 // Tests that farm unit refuses a service that its user could not start.
 
-import { chmodSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
@@ -37,4 +37,19 @@ it.each<[string, UserIds, number, boolean]>([
 ])('%s: %o, mode %o', (_name, who, mode, isOpen) => {
   chmodSync(top, mode);
   expect(firstInaccessible(top, who)).toBe(isOpen ? undefined : top);
+});
+
+it('follows a link, such as /usr/local/bin/node, into a closed home', () => {
+  const home = join(top, 'home');
+  const link = join(top, 'node');
+  mkdirSync(home);
+  writeFileSync(join(home, 'node'), '');
+  chmodSync(join(home, 'node'), 0o755);
+  symlinkSync('home/node', link);
+  chmodSync(top, 0o711);
+
+  chmodSync(home, 0o700);
+  expect(firstInaccessible(link, unprivilegedUser)).toBe(home);
+  chmodSync(home, 0o711);
+  expect(firstInaccessible(link, unprivilegedUser)).toBeUndefined();
 });
