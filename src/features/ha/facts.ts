@@ -94,7 +94,9 @@ function comparisons(farm: Farm, program: readonly string[]): ReadonlyMap<string
   ].filter((path) => !isWithin(path, directory));
   const commands = new Map(files.map((path) => [path, `cat ${quoted(path)}`]));
   const [node = '', command = ''] = program;
-  commands.set('the installation of farm', `ls ${quoted(node)}; cat ${quoted(join(command, '../../package.json'))}`);
+  // Only a start shows whether the path leads to a Node.js that is new enough.
+  const start = `${quoted(node)} ${quoted(command)} --version`;
+  commands.set('the installation of farm', `${start}; cat ${quoted(join(command, '../../package.json'))}`);
   if (pageGroup !== undefined)
     commands.set(`the group ${pageGroup}`, `getent group ${quoted(pageGroup)} | cut -d: -f1`);
   // A user with another uid would own somebody else's files.
