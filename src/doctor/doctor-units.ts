@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { errorMessage, unlessError } from '../base/errors.ts';
+import { errorMessage, hasCode, unlessError } from '../base/errors.ts';
 import { listDirectory } from '../base/files/list-directory.ts';
 import type { Finding } from './finding.ts';
 
@@ -10,35 +10,55 @@ const startLimitMs = 60_000;
 
 /** `node` and `program` are the command line that a new unit would get. Units of other installations are left out. */
 export function unitFindings(directory: string, [node, program = '']: readonly string[]): readonly Finding[] {
-  const units = listDirectory(directory)
+  const files = listDirectory(directory)
     .filter((name) => name.endsWith('.service'))
-    .map((name) => join(directory, name));
-  return [...Map.groupBy(units, (path) => nodeOf(path, program))].flatMap(([named, paths]) => {
+    .map((name) => fileWithCommand(join(directory, name)));
+  return [...Map.groupBy(files, (path) => nodeOf(path, program))].flatMap(([named, paths]) => {
     if (named === undefined || named === node) return [];
     const why = whyItFails(named, program);
     if (why === undefined) return [];
+    if (hasCode(why, ['EACCES']) && process.geteuid?.() !== 0)
+      return {
+        check: 'units',
+        state: 'warn',
+        message: `${paths.join(', ')} could not be checked, because you may not run ${named}`,
+        hint: 'run farm doctor as root',
+      };
     return {
       check: 'units',
       state: 'bad',
-      message: `${paths.join(', ')} cannot start, because farm does not run on ${named}: ${why}`,
+      message: `${paths.join(', ')} cannot start, because farm does not run on ${named}: ${errorMessage(why)}`,
       hint: `replace ${named} there by ${node}, and run systemctl daemon-reload`,
     };
   });
 }
 
-/** Returns the Node.js by which the unit runs `program`. A path that needs quotes is not recognized. */
+function readUnitFile(path: string): string {
+  return unlessError(['ENOENT', 'EACCES', 'EISDIR'], () => readFileSync(path, 'utf8')) ?? '';
+}
+
+/** Returns the last drop-in that sets `ExecStart`, as one from `systemctl edit` may, or else the unit itself. */
+function fileWithCommand(unit: string): string {
+  const names = unlessError(['EACCES', 'ENOTDIR'], () => listDirectory(`${unit}.d`)) ?? [];
+  const dropIns = names
+    .filter((name) => name.endsWith('.conf'))
+    .toSorted()
+    .map((name) => join(`${unit}.d`, name));
+  return dropIns.findLast((path) => /^ExecStart=/m.test(readUnitFile(path))) ?? unit;
+}
+
+/** Returns the Node.js by which the file runs `program`. A path that needs quotes is not recognized. */
 function nodeOf(path: string, program: string): string | undefined {
-  const text = unlessError(['ENOENT', 'EACCES', 'EISDIR'], () => readFileSync(path, 'utf8')) ?? '';
-  const [, node, rest] = /^ExecStart=(\/\S+) (.*)/m.exec(text) ?? [];
+  const [, node, rest] = /^ExecStart=(\/\S+) (.*)/m.exec(readUnitFile(path)) ?? [];
   return rest?.startsWith(`${program} `) ? node : undefined;
 }
 
-function whyItFails(node: string, program: string): string | undefined {
+function whyItFails(node: string, program: string): Error | undefined {
   const { status, signal, stderr, error } = spawnSync(node, [program, '--version'], {
     encoding: 'utf8',
     timeout: startLimitMs,
   });
-  if (error !== undefined) return errorMessage(error);
+  if (error !== undefined) return error;
   if (status === 0) return undefined;
-  return stderr.split('\n')[0]?.replace(/^farm: /, '') || `it ends with ${signal ?? status}`;
+  return new Error(stderr.split('\n')[0]?.replace(/^farm: /, '') || `it ends with ${signal ?? status}`);
 }

@@ -1,8 +1,8 @@
 // Tests that doctor names the units that cannot start farm, and that new units outlast an update of Node.js.
-import { mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { lastingNodePath } from '../../src/cli/package.ts';
 import { unitFindings } from '../../src/doctor/doctor-units.ts';
 import { command } from '../support/farm-under-test.ts';
@@ -47,6 +47,34 @@ it('says nothing of another Node.js that works, another installation, or a link 
   addUnit('other.service', join(directory, 'gone'), '/opt/farm/bin/farm');
   symlinkSync(join(directory, 'gone'), join(directory, 'removed.service'));
   expect(findings()).toEqual([]);
+});
+
+it('judges the last drop-in that replaces the command, as systemd does', () => {
+  const gone = join(directory, 'gone');
+  const replaceCommand = (name: string, node: string): void =>
+    writeFileSync(join(directory, name), `[Service]\nExecStart=\nExecStart=${node} ${command} -C /srv/farm serve\n`);
+  addUnit('farm.service', process.execPath);
+  mkdirSync(join(directory, 'farm.service.d'));
+  replaceCommand('farm.service.d/10-old.conf', gone);
+  replaceCommand('farm.service.d/30-new.conf.disabled', process.execPath);
+  writeFileSync(join(directory, 'farm.service.d/40-limits.conf'), '[Service]\nNice=5\n');
+  expect(findings()).toMatchObject([{ state: 'bad', message: expect.stringContaining('10-old.conf cannot start') }]);
+
+  addUnit('farm.service', gone);
+  replaceCommand('farm.service.d/20-new.conf', process.execPath);
+  expect(findings()).toEqual([]);
+});
+
+it.each([
+  { uid: 0, state: 'bad', hint: /^replace / },
+  { uid: 1000, state: 'warn', hint: /as root$/ },
+])('reports a Node.js that uid $uid may not run as $state', ({ uid, state, hint }) => {
+  const forbidden = join(directory, 'node');
+  writeFileSync(forbidden, '', { mode: 0o644 });
+  addUnit('farm.service', forbidden);
+  const ownUid = vi.spyOn(process, 'geteuid').mockReturnValue(uid);
+  onTestFinished(() => ownUid.mockRestore());
+  expect(findings()).toMatchObject([{ state, hint: expect.stringMatching(hint) }]);
 });
 
 it("gives a unit the system's link to the running Node.js, and no path of another one", () => {
