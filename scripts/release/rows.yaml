@@ -36,7 +36,7 @@ test/long/engine.test.ts: { load: multi, measured: 6, shares: saved-nodes }
 test/long/failing-disk.test.ts: { load: light, measured: 22.9 }
 test/long/failover-by-hand.test.ts: { load: single, measured: 6.1 }
 test/long/failover-rules.test.ts: { load: single, measured: 0.5, shares: cluster-debian }
-test/long/failover.test.ts: { load: alone, measured: 70, shares: cluster-debian }
+test/long/failover.test.ts: { load: alone, measured: 89.8, shares: cluster-debian }
 test/long/fallback.test.ts: { load: single, measured: 10.8 }
 test/long/firewalls.test.ts: { load: light, measured: 0.8, shares: sealed-debian }
 test/long/graphics.test.ts: { load: single, measured: 8.4 }
@@ -50,7 +50,7 @@ test/long/memory.test.ts: { load: multi, measured: 31 }
 test/long/mfs.test.ts: { load: multi, measured: 3.1, shares: saved-nodes }
 test/long/minimal.test.ts: { load: single, measured: 1.2 }
 test/long/mirror-cable.test.ts: { load: single, measured: 4, shares: cluster-debian }
-test/long/mixed-cpus.test.ts: { load: multi, estimated: 12 }
+test/long/mixed-cpus.test.ts: { load: multi, measured: 7.5 }
 test/long/move-faults.test.ts: { load: multi, measured: 18, shares: small-saved-nodes }
 test/long/netboot-nfsd.test.ts: { load: multi, measured: 6.8, shares: nfsd-debian }
 test/long/newer-kernel.test.ts: { load: multi, measured: 10.3 }
@@ -83,7 +83,7 @@ test/long/upgrade-previous.test.ts: { load: multi, measured: 19.8 }
 test/long/upgrade-sealed.test.ts: { load: multi, measured: 7.7 }
 test/long/upgrade.test.ts: { load: multi, measured: 17 }
 test/long/weekly-rebuild.test.ts: { load: single, measured: 1.2 }
-test/long/which-way.test.ts: { load: alone, estimated: 12 }
+test/long/which-way.test.ts: { load: alone, measured: 7.2 }
 test/long/whole-medium.test.ts: { load: multi, measured: 1.2 }
 test/long/year.test.ts: { load: multi, measured: 15.2, shares: batch-images }
 test/machines/devices.test.ts: { load: single, measured: 2.1 }
