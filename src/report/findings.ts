@@ -4,6 +4,7 @@ import * as z from 'zod/mini';
 import { WireError } from '../base/errors.ts';
 import { readJson } from '../base/json/read.ts';
 import { listParser, object, objectParser, optional, text } from '../base/json/schemas.ts';
+import { nodeProgram } from '../host/node-program.ts';
 import { runUntil } from './bounded-run.ts';
 import type { TextFilter } from './text-filter.ts';
 
@@ -20,7 +21,7 @@ export async function doctorFindings(
   filter: TextFilter,
 ): Promise<{ readonly lines: readonly string[] } | { readonly missing: string }> {
   const args = [command, '-C', directory, 'doctor', '--json'];
-  const { stdout, stderr, status, failure } = await runUntil(deadline, process.execPath, args);
+  const { stdout, stderr, status, failure } = await runUntil(deadline, nodeProgram(), args);
   if (failure !== undefined) return { missing: failure };
   try {
     if (status !== 0 && status !== 1)

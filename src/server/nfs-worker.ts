@@ -1,6 +1,7 @@
 // Supervises one NFS process and passes messages and connections to it.
 
 import { type ChildProcess, fork } from 'node:child_process';
+import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
@@ -9,6 +10,7 @@ import { errorMessage, FarmError } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import type { Obstacle } from '../config/disks/obstacle.ts';
 import type { Logins } from '../config/node-trust.ts';
+import { nodeProgram } from '../host/node-program.ts';
 import type { LiveFarm, Published } from '../overlays/live.ts';
 import type { NfsEvent } from '../protocols/nfs/exports.ts';
 import { Relay } from '../protocols/rpc/process-relay.ts';
@@ -69,13 +71,24 @@ export class NfsWorker {
     this.relay = new Relay(relays[index] ?? '');
   }
 
-  start(): Promise<void> {
+  async start(): Promise<void> {
     const { live, index, relays } = this;
     const child = fork(fileURLToPath(new URL('../server/nfs-process.js', import.meta.url)), [], {
       ...nfsProcessOptions(relays.length),
+      execPath: nodeProgram(),
       serialization: 'advanced',
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
     });
+    // A process that could not be started emits no 'exit'.
+    if (child.pid === undefined) {
+      const [error] = await once(child, 'error');
+      throw new FarmError(
+        'nfs.process',
+        `an NFS process cannot be started: ${errorMessage(error)}`,
+        "check the server's Node.js, and its limits on processes and open files",
+        error,
+      );
+    }
     this.child = child;
     this.send({
       kind: 'start',
@@ -157,8 +170,12 @@ export class NfsWorker {
       try {
         await this.start();
         return;
-      } catch {
-        this.log('error', 'nfs.process-ended', { process: this.index, how: 'before it was ready' });
+      } catch (error) {
+        this.log('error', 'nfs.process-ended', {
+          process: this.index,
+          how: 'before it was ready',
+          error: errorMessage(error),
+        });
       }
     }
   }

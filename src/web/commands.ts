@@ -1,7 +1,9 @@
 // Runs farm commands for the API as child processes, so they behave as on the command line and never block a service.
+
 import { execFile } from 'node:child_process';
 import { FarmError } from '../base/errors.ts';
 import { KeyedQueue } from '../base/serial-queue.ts';
+import { nodeProgram } from '../host/node-program.ts';
 
 const maxConcurrent = 4;
 /** This is more than all teachers of a school send when a lesson begins. */
@@ -75,7 +77,7 @@ export class Commands {
   private execute(args: readonly string[]): Promise<CommandOutput> {
     return new Promise((resolve, reject) => {
       const options = { timeout: commandTimeoutMs, maxBuffer: maxOutputBytes, signal: this.shutdown.signal };
-      const child = execFile(process.execPath, [...this.program, ...args], options, (error, out, errorText) => {
+      const child = execFile(nodeProgram(), [...this.program, ...args], options, (error, out, errorText) => {
         if (error?.code === 'ERR_CHILD_PROCESS_STDIO_MAXBUFFER')
           return resolve({ out: `${out}\n... to see the rest, run: farm ${args.join(' ')}\n`, errorText });
         if (child.exitCode !== null && child.exitCode < exitError) return resolve({ out, errorText });

@@ -1,4 +1,5 @@
 // Runs a long task in another process or thread to keep the server responsive.
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
@@ -12,6 +13,7 @@ import { runCooperatively } from '../../base/steps.ts';
 import { unpackingList } from '../../overlays/packed-list.ts';
 import type { FarmReading, FarmReadRequest } from '../../overlays/reading.ts';
 import type { OverlayFile } from '../../vfs/graft.ts';
+import { nodeProgram } from '../node-program.ts';
 import { smallProcess } from './small-heap.ts';
 import type { WorkerOutcome, WorkerTasks } from './worker-tasks.ts';
 
@@ -53,7 +55,7 @@ async function runInThread(task: Buffer): Promise<Buffer> {
 async function runInProcess(task: Buffer, isBackground: boolean, abort: AbortSignal | undefined): Promise<Buffer> {
   const { execArgv, env } = smallProcess();
   const args = ['--single-threaded', '--no-incremental-marking', ...execArgv, fileURLToPath(program)];
-  const child = spawn(process.execPath, args, { env, detached: true, signal: abort });
+  const child = spawn(nodeProgram(), args, { env, detached: true, signal: abort });
   if (isBackground && child.pid !== undefined) lowerPriority(child.pid);
   await once(child, 'spawn');
   child.stdin.on('error', () => {}); // the process ended early; its status is checked below

@@ -2,7 +2,16 @@
 // loopback address per node.
 import { type ChildProcess, execFileSync, fork, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  copyFileSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -32,12 +41,12 @@ function inside(...args: readonly string[]): string {
   });
 }
 
-async function serve(): Promise<ChildProcess> {
+async function serve(node = process.execPath): Promise<ChildProcess> {
   const args = [
     'netns',
     'exec',
     space,
-    process.execPath,
+    node,
     command,
     '-C',
     directory,
@@ -58,6 +67,13 @@ async function serve(): Promise<ChildProcess> {
     child.on('exit', (code) => reject(new Error(`farm serve ended with ${code}: ${JSON.stringify(events)}`)));
   });
   return child;
+}
+
+/** Resolves with the server's exit status. */
+function stop(): Promise<number | null> {
+  const ended = new Promise<number | null>((resolve) => server?.on('exit', resolve));
+  server?.kill('SIGTERM');
+  return ended;
 }
 
 /** Lists the server's NFS workers; it has other, short-lived children. `ip netns exec` keeps the pid. */
@@ -141,11 +157,7 @@ describe.skipIf(lacking !== undefined)(`the NFS processes${lacking === undefined
   });
 
   afterAll(async () => {
-    if (server !== undefined && server.exitCode === null) {
-      const ended = new Promise((resolve) => server?.on('exit', resolve));
-      server.kill('SIGTERM');
-      await ended;
-    }
+    if (server !== undefined && server.exitCode === null) await stop();
     execFileSync('ip', ['netns', 'delete', space]);
     rmSync(directory, { recursive: true, force: true });
   });
@@ -218,10 +230,37 @@ describe.skipIf(lacking !== undefined)(`the NFS processes${lacking === undefined
       stdio: ['ignore', 'pipe', 'inherit'],
     });
     await once(node.stdout, 'data');
-    const ended = new Promise((resolve) => server?.on('exit', resolve));
-    server?.kill('SIGTERM');
-    expect(await ended).toBe(0);
+    expect(await stop()).toBe(0);
     expect(before.map(parentOf)).toEqual([undefined, undefined]);
+    server = await serve();
+  });
+
+  /** Stops the server, and starts it on a copy of Node.js, whose path it returns. */
+  async function serveOnCopyOfNode(): Promise<string> {
+    expect(await stop()).toBe(0);
+    const node = join(directory, 'node');
+    copyFileSync(process.execPath, node);
+    server = await serve(node);
+    return node;
+  }
+
+  it('are restarted, and farm.yaml is read, after an update has removed the running Node.js', async () => {
+    rmSync(await serveOnCopyOfNode());
+    for (const pid of nfsProcesses()) process.kill(pid, 'SIGKILL');
+    await until('the end is noticed', () => events.some(({ event }) => event === 'nfs.process-ended'));
+    expect(nodesRead()).toMatchObject(all);
+
+    const addNode = /* sh */ '"$0" "$1" -C "$2" add-node 52:54:00:00:01:03 --ip 10.11.0.13 2>&1';
+    expect(inside('sh', '-c', addNode, process.execPath, command, directory)).not.toContain('rejected');
+  });
+
+  it('that cannot be started are tried again, and do not keep the server from ending', async () => {
+    const node = await serveOnCopyOfNode();
+    const failedStarts = () => events.filter((event) => /cannot be started: .*EACCES/.test(JSON.stringify(event)));
+    chmodSync(node, 0o644);
+    for (const pid of nfsProcesses()) process.kill(pid, 'SIGKILL');
+    await until('each start has failed twice', () => failedStarts().length >= 4);
+    expect(await stop()).toBe(0);
     server = await serve();
   });
 });

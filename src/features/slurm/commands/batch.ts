@@ -13,6 +13,7 @@ import { commandPath } from '../../../cli/package.ts';
 import { loadFarm } from '../../../config/config.ts';
 import { foldNames } from '../../../config/host-range.ts';
 import { type Feature, requireInCharge } from '../../../feature.ts';
+import { nodeProgram } from '../../../host/node-program.ts';
 import { serveBatch } from '../controller.ts';
 import { changeKnownHardware, cpusOf } from '../known-hardware.ts';
 import { batchPaths } from '../paths.ts';
@@ -40,7 +41,7 @@ function batchServe(features: readonly Feature[]): Command {
         const directory = realpathSync(farmDirectory(command));
         const interrupts = openInterrupts(new FarmError('batch.interrupted', 'the queue was interrupted'));
         const power = async ({ order, nodes, ifIdle }: BatchPowerRequest): Promise<void> => {
-          await run(process.execPath, [
+          await run(nodeProgram(), [
             commandPath,
             '-C',
             directory,
