@@ -7,7 +7,6 @@ import { listDirectory } from '../../base/files/list-directory.ts';
 import { makeDirectory } from '../../base/files/make-directory.ts';
 import { replaceFile } from '../../base/files/replace-file.ts';
 import { isServed } from '../../config/edit/control-client.ts';
-import { escapeSpecifiers } from './quoting.ts';
 import type { UnitFile } from './unit-file.ts';
 
 export const unitsDirectory = '/etc/systemd/system';
@@ -128,7 +127,17 @@ export function leftoverUnits(
 /** Returns true if `farm unit` has made this file for this farm. */
 export function isUnitOf(farm: string, path: string): boolean {
   const text = unlessGone(() => readFileSync(path, 'utf8')) ?? '';
-  return text.startsWith(madeBy) && text.includes(`\nAssertPathExists=${escapeSpecifiers(farm)}/farm.yaml\n`);
+  const named = namedFarm(text);
+  return text.startsWith(madeBy) && named !== undefined && leadsTo(named, farm);
+}
+
+function namedFarm(unitText: string): string | undefined {
+  return /^AssertPathExists=(.*)\/farm\.yaml$/m.exec(unitText)?.[1]?.replaceAll('%%', '%');
+}
+
+/** A farm may have been moved since its unit was made, with a link left in its place. `farm` is a real path. */
+function leadsTo(path: string, farm: string): boolean {
+  return path === farm || unlessError(['ENOENT', 'ENOTDIR', 'EACCES', 'ELOOP'], () => realpathSync(path)) === farm;
 }
 
 /** Returns true if this farm's timer `farm-JOB` is installed. Its service is checked, because only that names the farm. */
@@ -186,11 +195,11 @@ function foreignUnitError(path: string, farm: string): FarmError | undefined {
       'move it away; to keep settings of your own, add them with systemctl edit',
     );
   }
-  const [, other] = /^AssertPathExists=(.*)\/farm\.yaml$/m.exec(text) ?? [];
-  if (other === undefined || other === escapeSpecifiers(farm)) return undefined;
+  const other = namedFarm(text);
+  if (other === undefined || leadsTo(other, farm)) return undefined;
   return new FarmError(
     'unit.foreign',
-    `${path} belongs to the farm in ${other.replaceAll('%%', '%')}`,
+    `${path} belongs to the farm in ${other}`,
     `to stop serving that farm, run systemctl stop ${path.split('/').at(-1)}, and remove the file`,
   );
 }
@@ -216,7 +225,8 @@ async function refuseOtherServer(farm: string): Promise<void> {
 function write(units: readonly UnitFile[], directory: string): readonly string[] {
   try {
     makeDirectory(directory);
-    for (const { name, text } of units) replaceFile(join(directory, name), text, 0o644);
+    // The first unit needs the others, so a full disk must leave its old version in place.
+    for (const { name, text } of units.toReversed()) replaceFile(join(directory, name), text, 0o644);
   } catch (error) {
     if (!hasCode(error, ['EACCES', 'EPERM'])) throw error;
     throw new FarmError(

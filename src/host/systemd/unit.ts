@@ -1,6 +1,9 @@
 // Generates a least-privilege systemd service for `farm serve`: systemd.service(5), systemd.exec(5).
 
-import type { FarmError } from '../../base/errors.ts';
+import { realpathSync } from 'node:fs';
+import { type FarmError, unlessError } from '../../base/errors.ts';
+import { isWithin } from '../../base/files/paths.ts';
+import { dataDirectories } from '../../config/directory.ts';
 import type { Farm } from '../../config/farm.ts';
 import serviceTemplate from './farm.service.hbs' with { type: 'text' };
 import { type FeatureUnits, networkCapabilities, type ServiceNeeds } from './feature-units.ts';
@@ -26,9 +29,9 @@ const rawSocketCapabilities = ['CAP_NET_RAW'];
 /** Shared paths store arbitrary owners, modes, set-id bits and device files. */
 const fileCapabilities = ['CAP_CHOWN', 'CAP_DAC_OVERRIDE', 'CAP_FOWNER', 'CAP_FSETID', 'CAP_MKNOD'];
 
-/** The farm settings that affect its unit. Profiles matter only in whether they share paths. */
+/** The farm settings that affect its unit. Profiles matter only by their shared paths. */
 type UnitFarm = Pick<Farm, 'directory' | 'name' | 'usersFromServer'> & {
-  readonly profiles: readonly { readonly shared: readonly unknown[] }[];
+  readonly profiles: readonly { readonly shared: readonly { readonly path: string }[] }[];
 };
 
 export interface ServiceUnits {
@@ -55,6 +58,15 @@ function refusalOf(needs: readonly ServiceNeeds[]): FarmError | undefined {
   return needs.find(({ installRefusal }) => installRefusal !== undefined)?.installRefusal;
 }
 
+/** Returns the targets of the links that keep parts of the farm on other disks. */
+function linkedDirectories({ directory, profiles }: UnitFarm): readonly string[] {
+  const sharedPaths = profiles.flatMap(({ shared }) => shared.map(({ path }) => path));
+  const targets = dataDirectories(directory, sharedPaths).flatMap(
+    (path) => unlessError(['ENOENT', 'ENOTDIR', 'EACCES'], () => realpathSync(path)) ?? [],
+  );
+  return targets.filter((path, index) => ![directory, ...targets.slice(0, index)].some((top) => isWithin(path, top)));
+}
+
 function serverUnit(
   farm: UnitFarm,
   { program, user, sockets = [], hasShadowGroup = false, doc }: UnitOptions,
@@ -69,7 +81,8 @@ function serverUnit(
       ...needs.flatMap((each) => each.capabilities ?? []),
     ]),
   ];
-  const inTemporary = [directory, ...program].some((path) => /^\/(?:var\/)?tmp\//.test(path));
+  const linked = linkedDirectories(farm);
+  const inTemporary = [directory, ...linked, ...program].some((path) => /^\/(?:var\/)?tmp\//.test(path));
   // /etc/shadow is also needed to detect disabled accounts. The capabilities granted for shared paths already allow
   // reading it.
   const readsShadow =
@@ -82,7 +95,8 @@ function serverUnit(
     user: user && escapeSpecifiers(user),
     capabilities: capabilities.join(' '),
     readsShadow,
-    writablePath: quotedWord(directory),
+    // With the minus, systemd starts the server without such a disk too, and farm says what is missing.
+    writablePaths: [directory, ...linked.map((path) => `-${path}`)].map(quotedWord).join(' '),
     featureSettings: needs.flatMap(({ settings = [] }) => settings),
     inTemporary,
     usesDevices: isSharing || needs.some((each) => each.usesDevices === true),

@@ -18,10 +18,10 @@ import {
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { loadFarm } from '../../../src/config/config.ts';
 import { socketUnits } from '../../../src/host/systemd/socket-units.ts';
-import { installUnits } from '../../../src/host/systemd/unit-install.ts';
+import { installUnits, isUnitOf, writeUnits } from '../../../src/host/systemd/unit-install.ts';
 import { commandNamed } from '../../support/commands.ts';
 import { type FakeProgram, fakeProgram } from '../../support/on-path.ts';
 import { type CommandResult, runCommand } from '../../support/run-command.ts';
@@ -62,6 +62,43 @@ beforeEach(() => {
 afterEach(() => {
   systemctl.remove();
   rmSync(top, { recursive: true });
+});
+
+describe('a farm on several disks', () => {
+  const serviceText = (): string => readFileSync(join(units(), 'farm.service'), 'utf8');
+
+  it('may write where its links lead', async () => {
+    const disk = realpathSync(mkdtempSync(join(tmpdir(), 'farm-other disk-')));
+    onTestFinished(() => rmSync(disk, { recursive: true }));
+    appendFileSync(join(top, 'farm.yaml'), 'profiles: { default: { shared: [/home] } }\n');
+    for (const name of ['state/private', 'homes']) mkdirSync(join(disk, name), { recursive: true });
+    mkdirSync(join(top, 'shared'));
+    rmSync(join(top, 'state'), { recursive: true });
+    symlinkSync(join(disk, 'state'), join(top, 'state'));
+    symlinkSync(join(disk, 'homes'), join(top, 'shared/home'));
+    expect(await install()).toMatchObject({ status: 0 });
+    expect(serviceText()).toContain(`\nReadWritePaths=${top} "-${disk}/state" "-${disk}/homes"\n`);
+  });
+
+  it('keeps its unit after a move, if a link is left at the old place', async () => {
+    const oldPlace = join(top, 'old-place');
+    await install();
+    writeFileSync(join(units(), 'farm.service'), serviceText().replaceAll(top, oldPlace));
+    expect((await install()).stderr).toContain(`belongs to the farm in ${oldPlace}`);
+
+    symlinkSync(top, oldPlace);
+    expect(isUnitOf(top, join(units(), 'farm.service'))).toBe(true);
+    expect(await install()).toMatchObject({ status: 0 });
+    expect(serviceText()).not.toContain(oldPlace);
+  });
+});
+
+it('keeps the old service if a unit that the new one needs cannot be written', async () => {
+  await install();
+  const old = readFileSync(join(units(), 'farm.service'), 'utf8');
+  const unwritable = { name: 'missing/farm.socket', text: '' };
+  expect(() => writeUnits(top, [{ name: 'farm.service', text: 'new' }, unwritable], units())).toThrow(/ENOENT/);
+  expect(readFileSync(join(units(), 'farm.service'), 'utf8')).toBe(old);
 });
 
 describe('farm unit --install', () => {
