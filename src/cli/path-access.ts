@@ -31,5 +31,12 @@ export function firstInaccessible(path: string, ids: UserIds): string | undefine
   if (target !== path) return firstInaccessible(target, ids);
   const { mode, uid, gid } = statSync(path);
   const bit = uid === ids.uid ? 0o100 : ids.groups.includes(gid) ? 0o010 : 0o001;
-  return (mode & bit) === 0 ? path : undefined;
+  return (mode & bit) !== 0 || kernelAdmits(path, ids) ? undefined : path;
+}
+
+/** An ACL may admit a user whom the mode does not. Only root can try that out. */
+function kernelAdmits(path: string, { uid, groups }: UserIds): boolean {
+  if (uid === undefined || groups.length === 0) return false;
+  const asUser = [`--reuid=${uid}`, `--regid=${groups[0]}`, `--groups=${groups.join(',')}`];
+  return spawnSync('setpriv', [...asUser, 'test', '-x', path]).status === 0;
 }

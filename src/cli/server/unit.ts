@@ -172,16 +172,11 @@ function assertUserOwnsFarm(user: string, farm: string): void {
 /**
  * Throws unless the user can reach the program and the farm's parent directory. The farm itself may be chowned later.
  */
-function assertUserHasAccess(user: string, program: readonly string[], farm: string): void {
+function assertUserHasAccess(user: string, [node = '', command = '']: readonly string[], farm: string): void {
   const who = lookUpUserIds(user);
   const requiredPaths: readonly (readonly [string, string])[] = [
-    ...program.map(
-      (path) =>
-        [
-          path,
-          'install it system-wide: from source in /opt, from the npm pack tarball, or as the Debian package',
-        ] as const,
-    ),
+    [node, 'install Node.js system-wide, such as in /usr/local: farm docs getting-started/installation'],
+    [command, 'install it system-wide: from source in /opt, from the npm pack tarball, or as the Debian package'],
     [dirname(farm), 'move the farm to a world-accessible directory, such as /srv'],
   ];
   for (const [path, hint] of requiredPaths) {
