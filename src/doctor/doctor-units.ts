@@ -1,6 +1,6 @@
 // Finds systemd units whose Node.js is gone or too old, which would otherwise show only at their next start.
 import { spawnSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage, hasCode, unlessError } from '../base/errors.ts';
 import { listDirectory } from '../base/files/list-directory.ts';
@@ -49,8 +49,10 @@ function fileWithCommand(unit: string): string {
 
 /** Returns the Node.js by which the file runs `program`. A path that needs quotes is not recognized. */
 function nodeOf(path: string, program: string): string | undefined {
-  const [, node, rest] = /^ExecStart=(\/\S+) (.*)/m.exec(readUnitFile(path)) ?? [];
-  return rest?.startsWith(`${program} `) ? node : undefined;
+  const [, node, script] = /^ExecStart=((?:\/\S+)?\/node[^\s/]*)(?: +-\S+)* +(\/\S+)/m.exec(readUnitFile(path)) ?? [];
+  // npm installs the command as a link.
+  const isOwn = script !== undefined && existsSync(script) && realpathSync(script) === program;
+  return isOwn ? node : undefined;
 }
 
 function whyItFails(node: string, program: string): Error | undefined {

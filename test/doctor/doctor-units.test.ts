@@ -20,7 +20,7 @@ function addUnit(name: string, node: string, program = command): void {
 const findings = () => unitFindings(directory, [process.execPath, command]);
 
 it('names all units whose Node.js is gone in one finding', () => {
-  const gone = join(directory, 'gone');
+  const gone = join(directory, 'gone/node');
   addUnit('farm.service', gone);
   addUnit('farm-backup.service', gone);
   expect(findings()).toEqual([
@@ -31,6 +31,13 @@ it('names all units whose Node.js is gone in one finding', () => {
       hint: `replace ${gone} there by ${process.execPath}, and run systemctl daemon-reload`,
     },
   ]);
+});
+
+it("recognizes farm behind npm's link and behind options of Node.js", () => {
+  const link = join(directory, 'farm');
+  symlinkSync(command, link);
+  addUnit('farm.service', `${join(directory, 'gone/node')} --max-old-space-size=512`, link);
+  expect(findings()).toMatchObject([{ state: 'bad', message: expect.stringMatching(/gone\/node: .*ENOENT/) }]);
 });
 
 it('says that a Node.js is too old', () => {
@@ -44,13 +51,13 @@ it('says that a Node.js is too old', () => {
 it('says nothing of another Node.js that works, another installation, or a link to nothing', () => {
   symlinkSync(process.execPath, join(directory, 'node'));
   addUnit('farm.service', join(directory, 'node'));
-  addUnit('other.service', join(directory, 'gone'), '/opt/farm/bin/farm');
-  symlinkSync(join(directory, 'gone'), join(directory, 'removed.service'));
+  addUnit('other.service', join(directory, 'gone/node'), '/opt/farm/bin/farm');
+  symlinkSync(join(directory, 'gone/node'), join(directory, 'removed.service'));
   expect(findings()).toEqual([]);
 });
 
 it('judges the last drop-in that replaces the command, as systemd does', () => {
-  const gone = join(directory, 'gone');
+  const gone = join(directory, 'gone/node');
   const replaceCommand = (name: string, node: string): void =>
     writeFileSync(join(directory, name), `[Service]\nExecStart=\nExecStart=${node} ${command} -C /srv/farm serve\n`);
   addUnit('farm.service', process.execPath);
