@@ -36,7 +36,8 @@ export function firstInaccessible(path: string, ids: UserIds): string | undefine
 
 /** An ACL may admit a user whom the mode does not. Only root can try that out. */
 function kernelAdmits(path: string, { uid, groups }: UserIds): boolean {
-  if (uid === undefined || groups.length === 0) return false;
+  // setpriv would leave root its capabilities, which the service may lack.
+  if (uid === undefined || uid === 0 || groups.length === 0) return false;
   const asUser = [`--reuid=${uid}`, `--regid=${groups[0]}`, `--groups=${groups.join(',')}`];
   return spawnSync('setpriv', [...asUser, 'test', '-x', path]).status === 0;
 }
