@@ -127,8 +127,7 @@ export function leftoverUnits(
 /** Returns true if `farm unit` has made this file for this farm. */
 export function isUnitOf(farm: string, path: string): boolean {
   const text = unlessGone(() => readFileSync(path, 'utf8')) ?? '';
-  const named = namedFarm(text);
-  return text.startsWith(madeBy) && named !== undefined && leadsTo(named, farm);
+  return text.startsWith(madeBy) && namesFarm(text, farm);
 }
 
 function namedFarm(unitText: string): string | undefined {
@@ -136,7 +135,9 @@ function namedFarm(unitText: string): string | undefined {
 }
 
 /** A farm may have been moved since its unit was made, with a link left in its place. `farm` is a real path. */
-function leadsTo(path: string, farm: string): boolean {
+export function namesFarm(unitText: string, farm: string): boolean {
+  const path = namedFarm(unitText);
+  if (path === undefined) return false;
   return path === farm || unlessError(['ENOENT', 'ENOTDIR', 'EACCES', 'ELOOP'], () => realpathSync(path)) === farm;
 }
 
@@ -196,7 +197,7 @@ function foreignUnitError(path: string, farm: string): FarmError | undefined {
     );
   }
   const other = namedFarm(text);
-  if (other === undefined || leadsTo(other, farm)) return undefined;
+  if (other === undefined || namesFarm(text, farm)) return undefined;
   return new FarmError(
     'unit.foreign',
     `${path} belongs to the farm in ${other}`,

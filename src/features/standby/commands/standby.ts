@@ -21,8 +21,7 @@ import { loadFarm } from '../../../config/config.ts';
 import { standbyStore } from '../../../config/directory.ts';
 import { cidrText, type Farm } from '../../../config/farm.ts';
 import type { Feature } from '../../../feature.ts';
-import { escapeSpecifiers } from '../../../host/systemd/quoting.ts';
-import { installUnits, runSystemctl, unitsDirectory } from '../../../host/systemd/unit-install.ts';
+import { installUnits, namesFarm, runSystemctl, unitsDirectory } from '../../../host/systemd/unit-install.ts';
 import { printLeftOut } from '../../backup/commands/backup.ts';
 import { leftOutFile } from '../../backup/last-backup.ts';
 import { timeText } from '../../backup/restore.ts';
@@ -168,9 +167,7 @@ async function showStatus(command: Command): Promise<void> {
 /** Returns the services that `farm unit` has installed for this directory. */
 function installedServices(directory: string): readonly string[] {
   return ['farm.service', 'farm-batch.service'].filter((name) =>
-    unlessGone(() => readFileSync(join(unitsDirectory, name), 'utf8'))?.includes(
-      `AssertPathExists=${escapeSpecifiers(directory)}/farm.yaml\n`,
-    ),
+    namesFarm(unlessGone(() => readFileSync(join(unitsDirectory, name), 'utf8')) ?? '', directory),
   );
 }
 
