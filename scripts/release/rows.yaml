@@ -71,6 +71,7 @@ test/long/rack.test.ts: { load: multi, measured: 18 }
 test/long/real-pcs.test.ts: { load: single, measured: 20.9 }
 test/long/router-loaders.test.ts: { load: single, measured: 1.5 }
 test/long/sealed-server.test.ts: { load: multi, measured: 3.6, shares: sealed-debian }
+test/long/service.test.ts: { load: single, measured: 1.4 }
 test/long/shared.test.ts: { load: single, measured: 4.8 }
 test/long/start.test.ts: { load: multi, measured: 3.1 }
 test/long/together.test.ts: { load: alone, measured: 8 }

@@ -155,16 +155,3 @@ export function nfsDoneCalls(farm: string, index: number): string {
 export function labDirectory(farm: string): string {
   return join(farm, '.lab');
 }
-
-/** Returns the directories of a farm that may be mount points or links to other disks. */
-export function dataDirectories(farm: string, sharedPaths: readonly string[]): readonly string[] {
-  return [
-    imagesDirectory(farm),
-    allSharedDirectory(farm),
-    join(farm, 'uploads'),
-    overlayDirectory(farm),
-    stateDirectory(farm),
-    join(stateDirectory(farm), 'private'),
-    ...new Set(sharedPaths.map((path) => sharedDirectory(farm, path))),
-  ];
-}

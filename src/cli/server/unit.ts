@@ -23,6 +23,7 @@ import { farmDirectory } from '../options.ts';
 import { farmCommandLine } from '../package.ts';
 import { firstInaccessible, lookUpUserIds } from '../path-access.ts';
 import { printWarnings } from '../print-warnings.ts';
+import { linkedDisks } from './linked-disks.ts';
 
 export interface UnitOptions {
   readonly user?: string;
@@ -75,8 +76,9 @@ function warnOfReturnToRoot({ directory }: Farm, options: UnitOptions): void {
   ]);
 }
 
+/** With the slashes, chown follows a link to another disk. */
 function chownHint(user: string): string {
-  return `in the farm's directory: chown ${user}: . && chown -R ${user}: farm.yaml images overlays state`;
+  return `in the farm's directory: chown ${user}: . && chown -R ${user}: farm.yaml images/ overlays/ state/`;
 }
 
 /** Installs, writes or prints the units, as the options say. */
@@ -133,6 +135,7 @@ export async function serverUnits(
     program,
     user,
     hasShadowGroup,
+    linked: linkedDisks(farm),
     sockets: sockets.map(({ name }) => name),
   });
   return { units: units.toSpliced(1, 0, ...sockets), ...rest };

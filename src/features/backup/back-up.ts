@@ -23,6 +23,7 @@ import {
   stateDirectory,
   swapDirectory,
 } from '../../config/directory.ts';
+import { type Link, linksOf } from '../../config/disks/links.ts';
 import { disksFile, writeRecords } from '../../config/disks/records.ts';
 import { lockHolder, takeLock } from '../../config/edit/config-lock.ts';
 import type { Farm } from '../../config/farm.ts';
@@ -34,7 +35,7 @@ import { type DiskSurvey, isSameDirectory, surveyDisks } from './disks.ts';
 import { compareInventories, objectsBelow, readInventory, writeInventory } from './file-inventory.ts';
 import { type Frozen, freeze, thaw } from './frozen-paths.ts';
 import { recordBackup, recordLeftOut, usedRepositories } from './last-backup.ts';
-import { type Link, linksOf, targetsBelow } from './linked-parts.ts';
+import { targetsBelow } from './linked-parts.ts';
 import { Omissions, omissionMessage, tooLongReason } from './omissions.ts';
 import { parseReadError, type ReadError } from './read-errors.ts';
 import {

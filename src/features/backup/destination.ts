@@ -18,8 +18,8 @@ import { join } from 'node:path';
 import { FarmError, unlessGone } from '../../base/errors.ts';
 import { isWithin } from '../../base/files/paths.ts';
 import { removeTree } from '../../base/files/remove-tree.ts';
+import { outerSharedPaths } from '../../config/disks/links.ts';
 import type { Farm } from '../../config/farm.ts';
-import { outerSharedPaths } from './linked-parts.ts';
 
 /** O_PATH of open(2), which Node.js does not export. Needs no read permission. */
 const pathOnly = 0o10000000;

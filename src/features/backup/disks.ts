@@ -3,6 +3,7 @@ import { realpathSync, statSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
 import { examined, fstabPoints, mountPoints } from '../../base/files/mounts.ts';
 import { isWithin } from '../../base/files/paths.ts';
+import { type Link, outerSharedPaths } from '../../config/disks/links.ts';
 import {
   type DiskRecords,
   identityAt,
@@ -13,7 +14,6 @@ import {
   type SeenDirectory,
 } from '../../config/disks/records.ts';
 import type { Farm } from '../../config/farm.ts';
-import { type Link, outerSharedPaths } from './linked-parts.ts';
 
 export interface DiskSurvey {
   /** A message for each disk that is missing. */

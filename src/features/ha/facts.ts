@@ -7,9 +7,10 @@ import { errorMessage, FarmError } from '../../base/errors.ts';
 import { isWithin } from '../../base/files/paths.ts';
 import { run } from '../../base/processes.ts';
 import { quoted } from '../../base/shell.ts';
-import { dataDirectories } from '../../config/directory.ts';
+import { overlayDirectory, sharedDirectory, stateDirectory } from '../../config/directory.ts';
 import type { Farm } from '../../config/farm.ts';
 import { readServerAccounts } from '../../config/users/server-account-files.ts';
+import { sharedEntries } from '../backup/back-up.ts';
 import { drbdResource } from './cib.ts';
 import type { HaSetting } from './settings.ts';
 
@@ -67,9 +68,15 @@ export async function gatherHaFacts(farm: Farm, ha: HaSetting, program: readonly
 }
 
 function partsElsewhere({ directory, profiles }: Farm): readonly string[] {
-  const sharedPaths = profiles.flatMap(({ shared }) => shared.map(({ path }) => path));
+  const parts = [
+    ...sharedEntries.map((name) => join(directory, name)),
+    overlayDirectory(directory),
+    stateDirectory(directory),
+    join(stateDirectory(directory), 'private'),
+    ...profiles.flatMap(({ shared }) => shared.map(({ path }) => sharedDirectory(directory, path))),
+  ];
   const { dev } = statSync(directory);
-  return dataDirectories(directory, sharedPaths)
+  return [...new Set(parts)]
     .filter((path) => (statSync(path, { throwIfNoEntry: false })?.dev ?? dev) !== dev)
     .map((path) => relative(directory, path));
 }

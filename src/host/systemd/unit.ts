@@ -1,9 +1,6 @@
 // Generates a least-privilege systemd service for `farm serve`: systemd.service(5), systemd.exec(5).
 
-import { realpathSync } from 'node:fs';
-import { type FarmError, unlessError } from '../../base/errors.ts';
-import { isWithin } from '../../base/files/paths.ts';
-import { dataDirectories } from '../../config/directory.ts';
+import type { FarmError } from '../../base/errors.ts';
 import type { Farm } from '../../config/farm.ts';
 import serviceTemplate from './farm.service.hbs' with { type: 'text' };
 import { type FeatureUnits, networkCapabilities, type ServiceNeeds } from './feature-units.ts';
@@ -17,6 +14,8 @@ export interface UnitOptions {
   readonly user: string | undefined;
   /** Names of the socket units of `farm unit --sockets`. */
   readonly sockets?: readonly string[];
+  /** Further paths that the service may write to, because links put parts of the farm there. */
+  readonly linked?: readonly string[];
   /** True if this machine has the group `shadow`. A unit that names a missing group does not start. */
   readonly hasShadowGroup?: boolean;
   /** URL shown by `systemctl status`. */
@@ -29,9 +28,12 @@ const rawSocketCapabilities = ['CAP_NET_RAW'];
 /** Shared paths store arbitrary owners, modes, set-id bits and device files. */
 const fileCapabilities = ['CAP_CHOWN', 'CAP_DAC_OVERRIDE', 'CAP_FOWNER', 'CAP_FSETID', 'CAP_MKNOD'];
 
-/** The farm settings that affect its unit. Profiles matter only by their shared paths. */
+/** What ProtectHome= covers. It wins over ReadWritePaths= for these, but not for a directory below them. */
+const homes = ['/home', '/root', '/run/user'];
+
+/** The farm settings that affect its unit. Profiles matter only in whether they share paths. */
 type UnitFarm = Pick<Farm, 'directory' | 'name' | 'usersFromServer'> & {
-  readonly profiles: readonly { readonly shared: readonly { readonly path: string }[] }[];
+  readonly profiles: readonly { readonly shared: readonly unknown[] }[];
 };
 
 export interface ServiceUnits {
@@ -58,18 +60,9 @@ function refusalOf(needs: readonly ServiceNeeds[]): FarmError | undefined {
   return needs.find(({ installRefusal }) => installRefusal !== undefined)?.installRefusal;
 }
 
-/** Returns the targets of the links that keep parts of the farm on other disks. */
-function linkedDirectories({ directory, profiles }: UnitFarm): readonly string[] {
-  const sharedPaths = profiles.flatMap(({ shared }) => shared.map(({ path }) => path));
-  const targets = dataDirectories(directory, sharedPaths).flatMap(
-    (path) => unlessError(['ENOENT', 'ENOTDIR', 'EACCES'], () => realpathSync(path)) ?? [],
-  );
-  return targets.filter((path, index) => ![directory, ...targets.slice(0, index)].some((top) => isWithin(path, top)));
-}
-
 function serverUnit(
   farm: UnitFarm,
-  { program, user, sockets = [], hasShadowGroup = false, doc }: UnitOptions,
+  { program, user, sockets = [], linked = [], hasShadowGroup = false, doc }: UnitOptions,
   needs: readonly ServiceNeeds[],
 ): UnitFile {
   const { directory } = farm;
@@ -81,8 +74,8 @@ function serverUnit(
       ...needs.flatMap((each) => each.capabilities ?? []),
     ]),
   ];
-  const linked = linkedDirectories(farm);
-  const inTemporary = [directory, ...linked, ...program].some((path) => /^\/(?:var\/)?tmp\//.test(path));
+  const closedHomes = homes.filter((home) => ![directory, ...linked].includes(home));
+  const inTemporary = [directory, ...linked, ...program].some((path) => /^\/(?:var\/)?tmp(?:\/|$)/.test(path));
   // /etc/shadow is also needed to detect disabled accounts. The capabilities granted for shared paths already allow
   // reading it.
   const readsShadow =
@@ -97,6 +90,8 @@ function serverUnit(
     readsShadow,
     // With the minus, systemd starts the server without such a disk too, and farm says what is missing.
     writablePaths: [directory, ...linked.map((path) => `-${path}`)].map(quotedWord).join(' '),
+    protectsHomes: closedHomes.length === homes.length,
+    closedHomes: closedHomes.map((home) => `-${home}`).join(' '),
     featureSettings: needs.flatMap(({ settings = [] }) => settings),
     inTemporary,
     usesDevices: isSharing || needs.some((each) => each.usesDevices === true),

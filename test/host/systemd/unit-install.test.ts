@@ -18,7 +18,7 @@ import {
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { loadFarm } from '../../../src/config/config.ts';
 import { socketUnits } from '../../../src/host/systemd/socket-units.ts';
 import { installUnits, isUnitOf, writeUnits } from '../../../src/host/systemd/unit-install.ts';
@@ -67,17 +67,24 @@ afterEach(() => {
 describe('a farm on several disks', () => {
   const serviceText = (): string => readFileSync(join(units(), 'farm.service'), 'utf8');
 
-  it('may write where its links lead', async () => {
-    const disk = realpathSync(mkdtempSync(join(tmpdir(), 'farm-other disk-')));
-    onTestFinished(() => rmSync(disk, { recursive: true }));
+  it('may write where its links lead, also to a disk that is absent now, and says so', async () => {
     appendFileSync(join(top, 'farm.yaml'), 'profiles: { default: { shared: [/home] } }\n');
-    for (const name of ['state/private', 'homes']) mkdirSync(join(disk, name), { recursive: true });
-    mkdirSync(join(top, 'shared'));
-    rmSync(join(top, 'state'), { recursive: true });
-    symlinkSync(join(disk, 'state'), join(top, 'state'));
-    symlinkSync(join(disk, 'homes'), join(top, 'shared/home'));
-    expect(await install()).toMatchObject({ status: 0 });
-    expect(serviceText()).toContain(`\nReadWritePaths=${top} "-${disk}/state" "-${disk}/homes"\n`);
+    for (const name of ['state/private', 'shared']) mkdirSync(join(top, name));
+    symlinkSync('/absent disk/homes', join(top, 'shared/home'));
+    symlinkSync('/absent/n1', join(top, 'state/private/n1'));
+    symlinkSync('/etc', join(top, 'notes'));
+    const { status, stderr } = await install();
+    expect(status).toBe(0);
+    expect(stderr).toContain('note: the service may also write to /absent/n1, for state/private/n1\n');
+    expect(serviceText()).toContain(`\nReadWritePaths=${top} "-/absent disk/homes" -/absent/n1\n`);
+  });
+
+  it("does not take a line of a link's target for a setting", async () => {
+    symlinkSync('/absent\nExecStartPre=+/bin/false', join(top, 'uploads'));
+    const { status, stderr } = await install();
+    expect(status).toBe(0);
+    expect(stderr).toContain('warning: the service cannot write behind uploads');
+    expect(serviceText()).not.toContain('ExecStartPre');
   });
 
   it('keeps its unit after a move, if a link is left at the old place', async () => {
