@@ -1,6 +1,6 @@
 // Implements `farm init`: derives network defaults from the local NICs and writes a commented farm.yaml.
 
-import { appendFileSync, existsSync } from 'node:fs';
+import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import {
   broadcastAddress,
@@ -161,8 +161,9 @@ function parseNewFarm(text: string, directory: string): Farm {
 function ignoreInGit(directory: string): void {
   const path = join(directory, '.gitignore');
   const patterns = ['/state', '/shared', '/uploads', '/batch', '/images/*/', '/.lab', '/.standby', '/.farm-restore*'];
-  const lines = [...(existsSync(path) ? [''] : []), "# farm: keys, users' files and built images", ...patterns];
-  appendFileSync(path, `${lines.join('\n')}\n`);
+  const block = `# farm: keys, users' files and built images\n${patterns.join('\n')}\n`;
+  if (!existsSync(path)) appendFileSync(path, block);
+  else if (!readFileSync(path, 'utf8').includes(block)) appendFileSync(path, `\n${block}`);
 }
 
 export function initSwitches(): readonly InitSwitch[] {
