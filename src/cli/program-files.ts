@@ -54,8 +54,9 @@ export function programFiles(): readonly OverlayFile[] {
 
 function bundled(directory: string, name: string): Pick<OverlayFile, 'path' | 'body' | 'size' | 'origin'> {
   const from = join(directory, name);
-  if (!existsSync(from))
+  // A build that this user may not read is not a missing one.
+  const stat = statSync(from, { throwIfNoEntry: false });
+  if (stat === undefined)
     throw new FarmError('agent.missing', `the node agent's ${from} is not built`, 'run: npm run build');
-  const stat = statSync(from);
   return { path: `usr/lib/farm/${name}`, body: fileBody(from, stat), size: stat.size, origin: from };
 }
