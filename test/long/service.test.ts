@@ -35,7 +35,8 @@ it("the service may write where the farm's links lead, even to /home, and sees a
   const parts = ['/var/lib/large disk/state', '/var/lib/logs', '/home', '/mnt/disk/data'];
   const others = ['/var/lib/large disk', '/mnt', '/root', '/etc'];
   const writable = await run(/* sh */ `
-    for path in ${[...parts, ...others].map(quoted).join(' ')}; do
+    set -- ${[...parts, ...others].map(quoted).join(' ')}
+    for path; do
       if ${inService} touch "$path/probe" 2> /dev/null; then echo "$path"; fi
     done`);
   expect(writable.split('\n')).toEqual(parts);
