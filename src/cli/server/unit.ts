@@ -76,9 +76,9 @@ function warnOfReturnToRoot({ directory }: Farm, options: UnitOptions): void {
   ]);
 }
 
-/** With the slashes, chown follows a link to another disk. */
+/** chown must not follow a link, whose target may also hold the users' homes. */
 function chownHint(user: string): string {
-  return `in the farm's directory: chown ${user}: . && chown -R ${user}: farm.yaml images/ overlays/ state/`;
+  return `in the farm's directory: chown ${user}: . && chown -R ${user}: farm.yaml images overlays state`;
 }
 
 /** Installs, writes or prints the units, as the options say. */
@@ -169,7 +169,14 @@ function assertUserOwnsFarm(user: string, farm: string): void {
       `create it with useradd --system ${user}, and then run ${chownHint(user)}`,
     );
   const foreign = [farm, stateDirectory(farm)].find((path) => uid !== 0 && statSync(path).uid !== uid);
-  if (foreign !== undefined) throw new FarmError('unit.user', `${foreign} does not belong to ${user}`, chownHint(user));
+  if (foreign === undefined) return;
+  const target = realpathSync(foreign);
+  const linkHint = `it is a link: give ${target} and farm's files in it to ${user}, but no shared path`;
+  throw new FarmError(
+    'unit.user',
+    `${foreign} does not belong to ${user}`,
+    target === foreign ? chownHint(user) : linkHint,
+  );
 }
 
 /**
