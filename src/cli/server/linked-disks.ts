@@ -1,16 +1,29 @@
 // Finds where the service must be allowed to write outside the farm, because parts of the farm are links to other disks.
-import { realpathSync } from 'node:fs';
+import { realpathSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { errorMessage, systemCode } from '../../base/errors.ts';
-import { fstabPoints, mountPoints } from '../../base/files/mounts.ts';
+import { fstabPoints, mountPoints, truePath } from '../../base/files/mounts.ts';
 import { isWithin } from '../../base/files/paths.ts';
 import { printable } from '../../base/printable.ts';
-import { linksOf } from '../../config/disks/links.ts';
+import { nodeLogsDirectory, swapDirectory } from '../../config/directory.ts';
+import { type Link, linksOf } from '../../config/disks/links.ts';
 import type { Farm } from '../../config/farm.ts';
 import { printWarnings } from '../print-warnings.ts';
 
 /** Nobody replaces these while the server runs, and the service should not get all of one. */
-const systemMounts: readonly string[] = ['/', '/usr', '/var', '/run', '/tmp'];
+const systemMounts: readonly string[] = [
+  '/',
+  '/boot',
+  '/opt',
+  '/root',
+  '/run',
+  '/tmp',
+  '/usr',
+  '/usr/local',
+  '/var',
+  '/var/lib',
+  '/var/log',
+];
 
 /**
  * Returns the paths for ReadWritePaths=, and prints them, since the service's user may have made the links. `farm` has
@@ -24,9 +37,13 @@ export function linkedDisks(farm: Farm): readonly string[] {
       printWarnings([{ message, hint: 'rename the target, and run this again' }]);
       return [];
     }
-    const writable = diskOf(target, farm.directory) ?? target;
+    const disk = diskOf(target, farm.directory);
+    // Only a shared path justifies write access to everybody's home.
+    const isWhole = disk !== undefined && (disk !== '/home' || isWithin(path, 'shared'));
+    const writable = isWhole ? disk : target;
     process.stderr.write(`note: the service may also write to ${printable(writable)}, for ${printable(path)}\n`);
-    return writable;
+    // The unit must know that /home is meant, also where that is itself a link.
+    return target === truePath('/home') ? [writable, '/home'] : writable;
   });
   return [...new Set(paths)];
 }
@@ -35,7 +52,7 @@ export function linkedDisks(farm: Farm): readonly string[] {
 function linkTargets(farm: Farm): readonly { readonly path: string; readonly target: string }[] {
   try {
     return linksOf(farm)
-      .filter(({ path, isPart }) => isPart || isWithin(path, 'state'))
+      .filter((link) => isWritten(farm.directory, link))
       .map(({ path, target }) => ({
         path,
         target: resolve(realpathSync(dirname(join(farm.directory, path))), target),
@@ -46,6 +63,12 @@ function linkTargets(farm: Farm): readonly { readonly path: string; readonly tar
     printWarnings([{ message, hint: 'if it has such links, run this again as root, while all its disks work' }]);
     return [];
   }
+}
+
+/** The server only reads overlays and recipes, which are often links into a repository. */
+function isWritten(farm: string, { path, isPart, kind, target }: Link): boolean {
+  if (isWithin(path, 'overlays') || (kind !== 'broken' && !statSync(target).isDirectory())) return false;
+  return isPart || [nodeLogsDirectory(farm), swapDirectory(farm)].includes(join(farm, path));
 }
 
 /**

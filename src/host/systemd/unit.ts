@@ -88,7 +88,7 @@ function serverUnit(
     user: user && escapeSpecifiers(user),
     capabilities: capabilities.join(' '),
     readsShadow,
-    // With the minus, systemd starts the server without such a disk too, and farm says what is missing.
+    // With the minus, systemd starts the server if such a disk is absent, but not if it is mounted and has failed.
     writablePaths: [directory, ...linked.map((path) => `-${path}`)].map(quotedWord).join(' '),
     protectsHomes: closedHomes.length === homes.length,
     closedHomes: closedHomes.map((home) => `-${home}`).join(' '),

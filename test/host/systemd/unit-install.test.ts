@@ -72,7 +72,9 @@ describe('a farm on several disks', () => {
     for (const name of ['state/private', 'shared']) mkdirSync(join(top, name));
     symlinkSync('/absent disk/homes', join(top, 'shared/home'));
     symlinkSync('/absent/n1', join(top, 'state/private/n1'));
-    symlinkSync('/etc', join(top, 'notes'));
+    for (const name of ['images', 'overlays']) mkdirSync(join(top, name));
+    for (const unwritten of ['notes', 'state/other', 'overlays/root']) symlinkSync('/etc', join(top, unwritten));
+    symlinkSync('/etc/passwd', join(top, 'images/recipe.yaml'));
     const { status, stderr } = await install();
     expect(status).toBe(0);
     expect(stderr).toContain('note: the service may also write to /absent/n1, for state/private/n1\n');
@@ -323,6 +325,8 @@ describe('farm unit --install changes nothing', () => {
 
   it.each([
     ['nobody', 'does not belong to nobody'],
+    // A slash behind a name would make chown follow a link, whose target may also hold the users' homes.
+    ['nobody', 'chown -R nobody: farm.yaml images overlays state\n'],
     ['no-such-user', 'useradd --system no-such-user'],
   ])('for the user %s', async (user, errorText) => {
     expectRefusal(await install('--user', user), errorText);
