@@ -1,5 +1,5 @@
 // Projects that CI runs: unit (no root, about a minute), interop (third-party clients, needs root), boot,
-// boot-clusters and boot-alone (QEMU). Long ones, of half an hour and more, are asked for.
+// boot-large and boot-alone (QEMU). Long ones, of half an hour and more, are asked for.
 import { defineConfig } from 'vitest/config';
 import { longFiles } from './scripts/release/test-files.ts';
 
@@ -20,10 +20,13 @@ const slowExpect = { poll: { timeout: 4 * expect.poll.timeout } };
 /** Failures print a node's whole answer, since it takes minutes to get another. */
 const chaiConfig = { truncateThreshold: 2000 };
 const machines = { setupFiles, expect: slowExpect, chaiConfig, testTimeout: 600_000, hookTimeout: 900_000 };
-/** Boot tests with several full nodes. scripts/test.mjs runs one of them at a time, beside one of the other files. */
-const clusters = ['test/machines/{batch-native,farm,nodes,sealed}.test.ts'];
-/** Boot tests that measure time, and need an otherwise idle host. */
-const alone = ['test/machines/spreading.test.ts'];
+/**
+ * Boot tests with full nodes, which take about as long as all the others. scripts/test.mjs runs one of them at a time,
+ * beside one of the other files.
+ */
+const large = ['test/machines/{batch-native,devices,farm,router,sealed}.test.ts'];
+/** Boot tests that keep three nodes busy, and need an otherwise idle host. */
+const alone = ['test/machines/{nodes,spreading}.test.ts'];
 
 export default defineConfig({
   test: {
@@ -58,13 +61,13 @@ export default defineConfig({
           ...machines,
           name: 'boot',
           include: ['test/machines/**/*.test.ts'],
-          exclude: [...clusters, ...alone],
+          exclude: [...large, ...alone],
           globalSetup: ['test/support/shared-image.ts'],
           maxWorkers: 1,
           sequence: { groupOrder: 2 },
         },
       },
-      { test: { ...machines, name: 'boot-clusters', include: clusters, maxWorkers: 1, sequence: { groupOrder: 3 } } },
+      { test: { ...machines, name: 'boot-large', include: large, maxWorkers: 1, sequence: { groupOrder: 3 } } },
       { test: { ...machines, name: 'boot-alone', include: alone, maxWorkers: 1, sequence: { groupOrder: 4 } } },
       {
         test: {

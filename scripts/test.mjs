@@ -164,10 +164,10 @@ exitIfFailed();
 await Promise.all([wanted.includes('interop') && vitest('interop'), wanted.includes('boot') && buildImage()]);
 exitIfFailed();
 if (wanted.includes('boot')) {
-  // Its tests share a lab, so after one failure the others would only wait for their timeouts.
+  // The tests of a file share a lab, so after one failure the others would only wait for their timeouts.
   await vitest('boot-alone', '--bail', '1');
-  // A cluster leaves a third of two CPUs idle, so the smaller boot tests run beside it.
-  await Promise.all([vitest('boot-clusters'), vitest('boot')]);
+  // A lab leaves part of two CPUs idle, so the smaller boot tests run beside it.
+  await Promise.all([vitest('boot-large'), vitest('boot')]);
 }
 exitIfFailed();
 
