@@ -39,8 +39,12 @@ let ownNamespaces: string | undefined;
 /** Returns undefined if the process has ended. */
 export function readProcessInfo(pid: number): ProcessInfo | undefined {
   const text = (name: string): string => readTextOrEmpty(`/proc/${pid}/${name}`);
-  const stat = text('stat');
   const status = text('status');
+  const cgroups = text('cgroup');
+  const login = text('loginuid');
+  const namespaces = namespacesOf(pid);
+  // This comes last, so that a process that ends in between is not described by empty files.
+  const stat = text('stat');
   if (stat === '' || status === '') return undefined;
   const numbers = (field: string) =>
     (new RegExp(`^${field}:\t(.*)$`, 'm').exec(status)?.[1] ?? '0').split('\t').map(Number);
@@ -54,9 +58,9 @@ export function readProcessInfo(pid: number): ProcessInfo | undefined {
     memory: parseMemory(status, 'private'),
     libraryBytes: 1024 * Number(/^VmLib:\s+(\d+)/m.exec(status)?.[1] ?? 0),
     isForked: isForked(stat),
-    cgroup: /^0::(.*)$/m.exec(text('cgroup'))?.[1] ?? '',
-    hasLogin: !['', noLogin].includes(text('loginuid')),
-    isSandboxed: numbers('Seccomp')[0] !== 0 || namespacesOf(pid) !== ownNamespaces,
+    cgroup: /^0::(.*)$/m.exec(cgroups)?.[1] ?? '',
+    hasLogin: !['', noLogin].includes(login),
+    isSandboxed: numbers('Seccomp')[0] !== 0 || namespaces !== ownNamespaces,
   };
 }
 
