@@ -1,5 +1,6 @@
 // Runs farm unit --install with a fake systemctl and a fake /etc/systemd/system.
 
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import {
   appendFileSync,
@@ -10,6 +11,7 @@ import {
   readdirSync,
   readFileSync,
   realpathSync,
+  renameSync,
   rmSync,
   statSync,
   symlinkSync,
@@ -23,6 +25,7 @@ import { loadFarm } from '../../../src/config/config.ts';
 import { socketUnits } from '../../../src/host/systemd/socket-units.ts';
 import { installUnits, isUnitOf, writeUnits } from '../../../src/host/systemd/unit-install.ts';
 import { commandNamed } from '../../support/commands.ts';
+import { needs } from '../../support/needs.ts';
 import { type FakeProgram, fakeProgram } from '../../support/on-path.ts';
 import { type CommandResult, runCommand } from '../../support/run-command.ts';
 
@@ -79,6 +82,15 @@ describe('a farm on several disks', () => {
     expect(status).toBe(0);
     expect(stderr).toContain('note: the service may also write to /absent/n1, for state/private/n1\n');
     expect(serviceText()).toContain(`\nReadWritePaths=${top} "-/absent disk/homes" -/absent/n1\n`);
+  });
+
+  it('names the target of a linked state that belongs to another user', needs('root'), async () => {
+    renameSync(join(top, 'state'), join(top, 'disk'));
+    symlinkSync('disk', join(top, 'state'));
+    execFileSync('chown', ['nobody', top]);
+    const { status, stderr } = await install('--user', 'nobody');
+    expect(status).toBe(2);
+    expect(stderr).toContain(`it is a link: give ${top}/disk and farm's files in it to nobody`);
   });
 
   it("does not take a line of a link's target for a setting", async () => {
