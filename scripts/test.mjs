@@ -148,6 +148,7 @@ for (const major of ['22', '24']) {
 exitIfFailed();
 const released = [
   'interface/check.sh',
+  '306e3e85/check.sh',
   '4bc30d9d/check.sh',
   'c195cb62/check.sh',
   '75124a71/check.sh',

@@ -125,7 +125,7 @@ describe('an upgrade of a sealed school', { timeout: 1_800_000 }, () => {
   it('keeps the program away under new agents, which can move it again', async () => {
     for (const pc of Object.values(pcs))
       await pc.run('until grep -qs 10.11.0.12 /etc/farm/always-on; do sleep 2; done; systemctl restart farm-agent');
-    await agentsHave('0.6.0');
+    await agentsHave('0.7.0');
     await countsAway(room.one);
     expect(await pcs.n1.run('migrate $P home && migrate $P 2 && why $P')).toContain('runs on node 2');
     await countsAway(room.one);

@@ -51,7 +51,7 @@ describe('an upgrade in place', { timeout: 1_800_000 }, () => {
 
   it('boots the old image with the new agent, and says how to renew it', async () => {
     await reboot('n2');
-    expect(await versionsInCluster()).toEqual(['0.1.0', '0.6.0', '0.1.0']);
+    expect(await versionsInCluster()).toEqual(['0.1.0', '0.7.0', '0.1.0']);
     expect(imageFindings()).toContainEqual(
       expect.objectContaining({ remedy: expect.stringContaining('farm image build debian-13') }),
     );
@@ -73,7 +73,7 @@ describe('an upgrade in place', { timeout: 1_800_000 }, () => {
 
   it('ends the job with the right result', async () => {
     await reboot('n3');
-    expect(await versionsInCluster()).toEqual(['0.1.0', '0.6.0', '0.6.0']);
+    expect(await versionsInCluster()).toEqual(['0.1.0', '0.7.0', '0.7.0']);
     expect(await on('n1', 'touch /run/counted; wait $P; echo $?; seq $(wc -l </run/count) | cmp - /run/count')).toBe(
       '0',
     );
@@ -83,7 +83,7 @@ describe('an upgrade in place', { timeout: 1_800_000 }, () => {
     farm('image', 'build');
     expect(imageFindings()).toEqual([]);
     await reboot('n1');
-    expect(await versionsInCluster()).toEqual(['0.6.0', '0.6.0', '0.6.0']);
+    expect(await versionsInCluster()).toEqual(['0.7.0', '0.7.0', '0.7.0']);
     expect(await on('n1', 'cat /srv/own')).toBe('old\nnew');
     const move = 'nomig awk "BEGIN { for (;;); }" & L=$!; sleep 2; migrate $L 2; cat /hpc/jobs/$L/where; kill $L';
     expect(await on('n1', move)).toBe('2');
