@@ -41,6 +41,8 @@ export interface BootPlan {
         readonly sha256: string;
         readonly bytes: number;
         readonly fromPeers?: boolean;
+        /** The server's address for this file, if that is not the plan's. */
+        readonly server?: Ipv4;
       };
   readonly loader: LoaderChoice;
   /** Whether `auto` tries shim; true by default. */
@@ -144,7 +146,7 @@ function rootArgs(plan: BootPlan): readonly string[] {
     const pack = root.pack === undefined ? [] : [`farm.pack=${imagePath(plan.image)}/${root.pack}`];
     return [`farm.root=${plan.server}:${exportPath(plan.image)},nocto`, ...pack];
   }
-  const url = `${httpBase(plan)}${imagePath(plan.image)}/${root.file}`;
+  const url = `${httpBase({ ...plan, server: root.server ?? plan.server })}${imagePath(plan.image)}/${root.file}`;
   const peers = root.fromPeers === true ? ',peers=yes' : '';
   return [`farm.root=ram:${url},sha256=${root.sha256},bytes=${root.bytes},overlay=${overlayPath(plan.node)}${peers}`];
 }

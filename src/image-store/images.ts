@@ -7,7 +7,8 @@ import { imagesDirectory, overlayDirectory } from '../config/directory.ts';
 import { agentScripts, snapshotName, snapshotPath } from '../image/agent-snapshot.ts';
 import { RootView } from '../image/distros/root-view.ts';
 import { parseMtree } from '../image/formats/mtree.ts';
-import { type ImageManifest, readManifest, squashfsFile } from '../image/manifest.ts';
+import { closedSquashfsFile, type ImageManifest, readManifest, squashfsFile } from '../image/manifest.ts';
+import { closedPaths } from '../image/root/closed-files.ts';
 import { withOwners } from '../overlays/file-owners.ts';
 import { type Base, fileBody } from '../vfs/base.ts';
 import { type Grafted, grafting, type OverlayFile } from '../vfs/graft.ts';
@@ -32,16 +33,22 @@ export interface PackedRoot {
   readonly file: string;
   readonly sha256: string;
   readonly bytes: number;
+  /** False if it has closed files, so that only a booting node may get it. */
+  readonly isPublic: boolean;
 }
 
 /** The parts of a manifest that each boot plan needs. */
-type BootFacts = Pick<ImageManifest, 'kernelArgs' | 'missingLoaders' | 'hashesTimes'>;
+type BootFacts = Pick<ImageManifest, 'kernelArgs' | 'missingLoaders' | 'hashesTimes'> & {
+  /** True if root.squashfs leaves the closed files out. */
+  readonly isSplit: boolean;
+};
 
 export class Images {
   private readonly directory: string;
   private readonly ownOverlay: string;
   private readonly bootFacts = new Map<ImageVersion, BootFacts>();
   private readonly loaded = new Map<ImageVersion, Base>();
+  private readonly closed = new WeakMap<Base, ReadonlySet<string>>();
   private readonly packed = new Map<ImageVersion, { readonly root: PackedRoot | undefined }>();
   private grafted = new Map<ImageVersion, Grafted>();
   private overlay: readonly OverlayFile[];
@@ -78,10 +85,24 @@ export class Images {
     if (!versionPattern.test(version)) return undefined;
     const [image = '', id = ''] = version.split('/');
     const content = manifestOf(storedVersion(image, id, join(this.directory, version))).contents[squashfsFile];
-    const root =
-      content === undefined ? undefined : { file: squashfsFile, sha256: content.sha256, bytes: content.size };
+    const root = content && {
+      file: squashfsFile,
+      sha256: content.sha256,
+      bytes: content.size,
+      isPublic: this.bootFactsOf(version)?.isSplit === true || this.closedPathsOf(version)?.size === 0,
+    };
     this.packed.set(version, { root });
     return root;
+  }
+
+  /** Returns the paths of a version that its packed root leaves out. Throws `image.damaged`. */
+  unpackedPaths(version: ImageVersion): ReadonlySet<string> {
+    return (this.bootFactsOf(version)?.isSplit === true ? this.closedPathsOf(version) : undefined) ?? new Set();
+  }
+
+  private closedPathsOf(version: ImageVersion): ReadonlySet<string> | undefined {
+    const image = this.load(version);
+    return image && this.closed.get(image);
   }
 
   /** Returns the kernel arguments that a version needs with this kind of root. */
@@ -102,6 +123,7 @@ export class Images {
           kernelArgs: manifest.kernelArgs,
           missingLoaders: manifest.missingLoaders,
           hashesTimes: manifest.hashesTimes,
+          isSplit: closedSquashfsFile in manifest.contents,
         });
     }
     return this.bootFacts.get(version);
@@ -204,7 +226,9 @@ export class Images {
       throw error;
     }
     try {
-      const base = imageBase(version, join(directory, 'root'), parseMtree(manifest));
+      const entries = parseMtree(manifest);
+      const base = imageBase(version, join(directory, 'root'), entries);
+      this.closed.set(base, closedPaths(entries));
       this.loaded.set(version, base);
       return base;
     } catch (error) {

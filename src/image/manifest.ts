@@ -70,6 +70,9 @@ export interface ImageManifest {
 /** The packed root, for nodes that run from RAM. */
 export const squashfsFile = 'root.squashfs';
 
+/** The files that root.squashfs leaves out because they are closed. Only the server mounts it. */
+export const closedSquashfsFile = 'closed.squashfs';
+
 /** The files that a boot reads, for nodes with an NFS root. */
 export const bootPackFile = 'boot.pack';
 
@@ -78,9 +81,9 @@ export interface BuiltImage {
   /** Twelve hex digits. */
   readonly version: string;
   /**
-   * Directory of the version, `<images>/<name>/<version>`: root/, root.mtree, root.squashfs, boot.pack, kernel,
-   * initramfs and its parts, loaders/, manifest.json, NAME.pieces beside each file that nodes pass on, and NAME.sig
-   * beside each signed file.
+   * Directory of the version, `<images>/<name>/<version>`: root/, root.mtree, root.squashfs, closed.squashfs,
+   * boot.pack, kernel, initramfs and its parts, loaders/, manifest.json, NAME.pieces beside each file that nodes pass
+   * on, and NAME.sig beside each signed file.
    */
   readonly directory: string;
   readonly manifest: ImageManifest;

@@ -190,6 +190,12 @@ async function wholeDisc(farm: Farm, { server }: Network, profile: Profile): Pro
       `image ${image} is not built, or has no squashfs`,
       makeImageHint(directory, image),
     );
+  if (!root.isPublic)
+    throw new FarmError(
+      'media.image',
+      `the squashfs of image ${version} has files that not everybody may read, and a medium would give them away`,
+      `make the image again, with few such files (farm docs images/building#closed-files): ${makeImageHint(directory, image)}`,
+    );
   const part = (name: string) => ({ from: join(imagesDirectory(directory), version, name) });
   const initramfs = await unpackInitramfs(part('initramfs').from);
   if (!['ram:medium', '/isofs.ko'].every((text) => initramfs.includes(text)))

@@ -7,6 +7,7 @@ import { bootBond } from '../config/devices/interfaces.ts';
 import type { Farm, Node } from '../config/farm.ts';
 import { type NicInUse, placeClient, type Register } from '../config/places.ts';
 import type { Registry } from '../config/registry.ts';
+import { trustOf } from '../config/trust.ts';
 import { bootPackFile } from '../image/manifest.ts';
 import type { ImageParts } from '../image-store/image-parts.ts';
 import type { Images, PackedRoot } from '../image-store/images.ts';
@@ -48,7 +49,7 @@ export function bootPlan(farm: Farm, node: Node, sources: BootSources): BootPlan
   const [name, version] = chosen?.split('/') ?? [];
   if (name === undefined || version === undefined) return undefined;
   const image = { name, version };
-  const root = rootOf(profile.root, image, sources);
+  const root = rootOf(farm, node, image, sources);
   if (root === undefined) return undefined;
   const action = sources.ordered?.(node) ?? profile.boot;
   const bond = bootBond(profile);
@@ -105,14 +106,19 @@ function noPlanReason({ profile: { name, image, root } }: Node): string {
 }
 
 function rootOf(
-  kind: 'nfs' | 'ram',
+  farm: Farm,
+  { profile: { root: kind }, network }: Node,
   image: BootPlan['image'],
   { packedRoot, parts }: BootSources,
 ): BootPlan['root'] | undefined {
   const hasPieces = (file: string): boolean => parts?.hasPieces(`${image.name}/${image.version}`, file) === true;
   if (kind === 'nfs') return hasPieces(bootPackFile) ? { kind, pack: bootPackFile } : { kind };
   const packed = packedRoot?.(image);
-  return packed === undefined ? undefined : { kind, ...packed, fromPeers: hasPieces(packed.file) };
+  if (packed === undefined) return undefined;
+  const { isPublic, ...file } = packed;
+  // Peers serve anybody, and outside the tunnels.
+  if (!isPublic) return { kind, ...file, server: trustOf(farm).serverAddress(network) };
+  return { kind, ...file, fromPeers: hasPieces(file.file) };
 }
 
 /** The current farm, reread on every callback. */

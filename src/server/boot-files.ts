@@ -9,7 +9,9 @@ import { type MenuRequest, menuRequest } from '../boot/search-order.ts';
 import { imagesDirectory } from '../config/directory.ts';
 import type { Node } from '../config/farm.ts';
 import { commonInitramfsFile } from '../image/boot/common-initramfs.ts';
+import { squashfsFile } from '../image/manifest.ts';
 import { ImageParts } from '../image-store/image-parts.ts';
+import { Images } from '../image-store/images.ts';
 import type { BootStage } from '../nodes/machines/observed.ts';
 import type { LiveFarm } from '../overlays/live.ts';
 import { type TftpFile, tftpBytes, tftpFileBelow } from '../protocols/tftp/tftp-files.ts';
@@ -65,6 +67,7 @@ export function bootFiles(
   live: LiveFarm,
   plan: (node: Node, action?: BootAction) => BootPlan | undefined,
   template: MenuTemplate,
+  stored: Pick<Images, 'exists' | 'packedRoot'> = new Images(live.directory, []),
 ): BootFiles {
   const templates: MenuTemplates = {
     ipxe: template,
@@ -113,6 +116,8 @@ export function bootFiles(
   };
 
   const ofImage = (version: string, file: string): BootFileFound | undefined => {
+    // node-files.ts serves a packed root that has closed files.
+    if (file === squashfsFile && !(stored.exists(version) && stored.packedRoot(version)?.isPublic)) return undefined;
     if (file.startsWith('initramfs-')) {
       const bytes = parts.partialInitramfs(version, file);
       const type = 'application/octet-stream';

@@ -1,11 +1,13 @@
-// Serves per-node files over HTTP: overlays for an in-memory root, the reinstall program, and signatures.
+// Serves per-node files over HTTP: the overlays and closed files of an in-memory root, the reinstall program, and
+// signatures.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Ipv4 } from '../base/addresses.ts';
 import { unlessError } from '../base/errors.ts';
 import type { HttpResponse } from '../boot/http/responses.ts';
 import type { HttpRequest } from '../boot/http/server.ts';
-import { tagClient } from '../config/farm.ts';
+import { imagesDirectory } from '../config/directory.ts';
+import { type Node, tagClient } from '../config/farm.ts';
 import { overlayArchive } from '../image/build/overlay-archive.ts';
 import { readImageKey, signBytes } from '../image/sign.ts';
 import type { Images } from '../image-store/images.ts';
@@ -22,6 +24,8 @@ export const imageKeyFile = 'state/image-key';
 export const reinstallFile = 'overlays/reinstall';
 
 const nodePath = /^\/boot\/(?:([a-z0-9-]+)|medium\/([\w.-]+\/[0-9a-f]{12}))\/(overlay\.tar|reinstall)(\.sig)?$/i;
+
+const packedRootPath = /^\/images\/([\w.-]+\/[0-9a-f]{12})\/root\.squashfs$/;
 
 /** The User-Agent of busybox wget, which the initramfs of every version uses. */
 const initramfsUserAgent = 'Wget';
@@ -46,14 +50,20 @@ interface NodeFileSources {
  * boot, the overlay has only world-readable files. Boot media use `medium/<image>/<version>` for `<node>`. Returns
  * undefined if not found. Throws `FarmError` `overlay.size`, `image.*`.
  */
-export function nodeFile(
+export function nodeFile(sources: NodeFileSources, request: HttpRequest, client: Ipv4): HttpResponse | undefined {
+  const node = sources.live.published.byAddress.get(client);
+  if (node === undefined) return undefined;
+  const [, version] = packedRootPath.exec(request.path) ?? [];
+  return version === undefined ? overlayOrProgram(sources, request, node) : closedRoot(sources, node, version);
+}
+
+function overlayOrProgram(
   { live, images, access, sessions }: NodeFileSources,
   request: HttpRequest,
-  client: Ipv4,
+  node: Node,
 ): HttpResponse | undefined {
-  const node = live.published.byAddress.get(client);
   const [, name, ofMedium, file, suffix] = nodePath.exec(request.path) ?? [];
-  if (node === undefined || (ofMedium === undefined && name !== node.name)) return undefined;
+  if (ofMedium === undefined && name !== node.name) return undefined;
   if (ofMedium !== undefined && images.image(ofMedium) === undefined)
     return {
       kind: 'error',
@@ -82,8 +92,27 @@ export function nodeFile(
       message: `the server has not seen ${node.name} begin a boot`,
       hint: 'no action is needed: a booting node tries again by itself',
     };
-  const bytes = overlayArchive(base, tagClient(live.published.farm, node), withSecrets ? 'listed' : 'world-readable');
+  const files = withSecrets ? 'listed' : 'world-readable';
+  const bytes = overlayArchive(base, tagClient(live.published.farm, node), files, images.unpackedPaths(base.version));
   return bytesOrSignature(live, bytes, isSignature);
+}
+
+/** Serves a packed root that has closed files to the initramfs of a node that runs it. Others are boot files. */
+function closedRoot(
+  { live, images, access, sessions }: NodeFileSources,
+  node: Node,
+  version: string,
+): HttpResponse | undefined {
+  const root = images.exists(version) ? images.packedRoot(version) : undefined;
+  if (root === undefined || root.isPublic) return undefined;
+  const isOwn = node.profile.root === 'ram' && version.startsWith(`${node.profile.image}/`);
+  if (isOwn && access.isBooting(node, sessions.registersKey(node, version)))
+    return { kind: 'file', directory: imagesDirectory(live.directory), path: `${version}/${root.file}` };
+  return {
+    kind: 'error',
+    status: 403,
+    message: `the root of ${version} has files that not everybody may read, so a node gets it only while it boots into it`,
+  };
 }
 
 /** Returns a file, or its signature by the image key. */

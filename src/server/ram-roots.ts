@@ -72,14 +72,15 @@ export class RamRoots {
   /** A revoked key must arrive even if the other files cannot. */
   private list(base: Base, node: Node, isNodesVersion: boolean): ReturnType<typeof listOverlay> {
     const client = tagClient(this.parts.live.published.farm, node);
+    const unpacked = this.parts.images.unpackedPaths(base.version);
     this.oversized.delete(node.name);
     try {
-      if (isNodesVersion) return listOverlay(base, client);
+      if (isNodesVersion) return listOverlay(base, client, unpacked);
     } catch (error) {
       if (!(error instanceof FarmError && error.code === 'overlay.size')) throw error;
       this.oversized.add(node.name);
     }
-    return listOverlay(base, client, imageIndependentPaths);
+    return listOverlay(base, client, unpacked, imageIndependentPaths);
   }
 
   isFollowing(name: string): boolean {

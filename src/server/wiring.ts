@@ -127,7 +127,7 @@ export class Wiring {
     const { state, page, gate, features, nodeServices } = this;
     const { live, images, bootTracker, actions, follower } = state;
     const { scriptTemplate, guards, log, clock } = this.options;
-    const files = bootFiles(live, (node, action) => state.plan(node, action), scriptTemplate);
+    const files = bootFiles(live, (node, action) => state.plan(node, action), scriptTemplate, images);
     const deliverByAddress = createBootDelivery({ files, actions, bootTracker, live, clock });
     const deliver: DeliverBootFile = async (path, client) => {
       const address = await follower.bootAddress(client);

@@ -7,9 +7,9 @@ import { imageSecretFindings } from '../../src/doctor/images/image-secrets.ts';
 import { findVersion } from '../../src/image-store/stored-images.ts';
 import { makeImage } from '../support/made-image.ts';
 
-async function findingsFor(files: Readonly<Record<string, string>>) {
+async function findingsFor(files: Readonly<Record<string, string>>, mode = 0o644) {
   const farm = mkdtempSync(join(tmpdir(), 'farm-secrets-'));
-  await makeImage(join(farm, 'images'), { name: 'server', files });
+  await makeImage(join(farm, 'images'), { name: 'server', files, mode });
   return imageSecretFindings(findVersion(farm, 'server'));
 }
 
@@ -27,6 +27,10 @@ test.each([
   expect(await findingsFor({ [path]: text })).toMatchObject([
     { state: 'warn', message: expect.stringMatching(`: /${path}$`) },
   ]);
+});
+
+test('ignores closed files, which nobody can download', async () => {
+  expect(await findingsFor({ 'etc/krb5.keytab': 'key' }, 0o600)).toEqual([]);
 });
 
 test('ignores accounts without a password, and public keys', async () => {

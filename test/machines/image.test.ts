@@ -33,6 +33,7 @@ describe('a built image', () => {
       'agent.snapshot',
       'boot.pack',
       'boot.pack.pieces',
+      'closed.squashfs',
       'initramfs',
       'initramfs.common',
       'initramfs.json',

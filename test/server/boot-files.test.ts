@@ -85,7 +85,7 @@ function plan({ name, address, mac: nic, uuid }: Node): BootPlan {
     action,
   };
 }
-const files = bootFiles(live, plan, scriptTemplate());
+const files = bootFiles(live, plan, scriptTemplate(), { exists: () => false, packedRoot: () => undefined });
 const [n1, n2, unknownMachine] = ['10.11.0.10', '10.11.0.11', '10.11.0.99'].map((text) => text as Ipv4) as [
   Ipv4,
   Ipv4,
@@ -161,25 +161,21 @@ describe('the path of a menu', () => {
 });
 
 describe('an image', () => {
-  test.each([
-    'kernel',
-    'kernel.sig',
-    'initramfs',
-    'root.squashfs',
-    'root.squashfs.sig',
-    'kernel.nbi',
-    'loaders/ldlinux.c32',
-  ])('serves its %s to any client', (name) => {
-    expect(files.find(`images/debian-13/0123456789ab/${name}`, unknownMachine)?.body).toEqual({
-      kind: 'file',
-      directory: join(directory, 'images'),
-      path: `debian-13/0123456789ab/${name}`,
-    });
-  });
+  test.each(['kernel', 'kernel.sig', 'initramfs', 'root.squashfs.sig', 'kernel.nbi', 'loaders/ldlinux.c32'])(
+    'serves its %s to any client',
+    (name) => {
+      expect(files.find(`images/debian-13/0123456789ab/${name}`, unknownMachine)?.body).toEqual({
+        kind: 'file',
+        directory: join(directory, 'images'),
+        path: `debian-13/0123456789ab/${name}`,
+      });
+    },
+  );
 
   test.each([
     'root/etc/shadow',
     'root.mtree',
+    'closed.squashfs',
     'manifest.json',
     'loaders/../kernel',
     'loaders/a/b',

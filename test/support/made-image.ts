@@ -11,6 +11,8 @@ export interface MadeImage {
   readonly name: string;
   /** File contents by root-relative path. */
   readonly files: Readonly<Record<string, string>>;
+  /** The mode of those files. Default: 0644. */
+  readonly mode?: number;
   /** The modes of empty directories, by name, at the top of the root. */
   readonly directories?: Readonly<Record<string, number>>;
   readonly packages?: Readonly<Record<string, string>>;
@@ -30,6 +32,7 @@ export async function makeImage(
   {
     name,
     files,
+    mode = 0o644,
     directories = {},
     packages = {},
     release = '6.12.1-amd64',
@@ -46,7 +49,7 @@ export async function makeImage(
   root.addDirectory('.', metadata);
   for (const [path, content] of Object.entries(files)) {
     root.addParents(path, metadata.mtime);
-    await root.addFile(path, { ...metadata, mode: 0o644 }, [Buffer.from(content)]);
+    await root.addFile(path, { ...metadata, mode }, [Buffer.from(content)]);
   }
   for (const [path, mode] of Object.entries(directories)) root.addDirectory(path, { ...metadata, mode });
   root.addSymlink('lib', metadata, 'usr/lib');

@@ -1,7 +1,9 @@
-// Warns of credentials inside images. Every stored version can be downloaded without authentication.
+// Warns of credentials that an image lets everybody read. Such files can be downloaded without authentication.
 import { lstatSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { errorMessage, systemCode } from '../../base/errors.ts';
+import { errorMessage, systemCode, WireError } from '../../base/errors.ts';
+import { parseMtree } from '../../image/formats/mtree.ts';
+import { closedPaths } from '../../image/root/closed-files.ts';
 import type { StoredVersion } from '../../image-store/stored-images.ts';
 import type { Finding } from '../finding.ts';
 
@@ -23,13 +25,16 @@ const maxReadBytes = 16 << 20;
 export function imageSecretFindings({ image, version, directory }: StoredVersion): readonly Finding[] {
   const warning = { check: 'image secrets', state: 'warn' } as const;
   try {
-    const paths = findCredentials(join(directory, 'root'));
+    const found = findCredentials(join(directory, 'root'));
+    if (found.length === 0) return [];
+    const closed = closedPaths(parseMtree(readFileSync(join(directory, 'root.mtree'))));
+    const paths = found.filter((path) => !closed.has(path.slice(1)));
     if (paths.length === 0) return [];
     const message = `image ${image}/${version} contains credentials that anyone on the farm's network can download: ${paths.join(' ')}`;
-    const hint =
-      'move these files to overlays/root with mode 0600, recreate the image without them, and delete this version';
+    const hint = 'make the image again with mode 0600 for these files, and delete this version';
     return [{ ...warning, message, hint }];
   } catch (error) {
+    if (error instanceof WireError) return []; // the check of the image reports a damaged manifest
     if (systemCode(error) === undefined) throw error;
     const message = `image ${image}/${version} was not checked for credentials: ${errorMessage(error)}`;
     return [{ ...warning, message, hint: 'run farm doctor as root' }];

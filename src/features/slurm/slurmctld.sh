@@ -1,13 +1,13 @@
-# Runs munged and slurmctld from an image, and exits when either does.
+# Runs munged and slurmctld from an image, and exits when either does. Follows mount-root.sh.
 # This shell is PID 1 of its namespace, so the kernel then kills the rest.
 set -eu
 : "${slurm_id:?}" "${state_path:?}" "${hosts_file:?}" "${power_on:?}" "${power_off:?}"
 umask 022
-squashfs=$1 mounts=$2 rendered=$3 munge=$4 accounts=$5 saved=$6 orders=$7 key=$8 name=$9 sssd=${10}
+version=$1 mounts=$2 rendered=$3 munge=$4 accounts=$5 saved=$6 orders=$7 key=$8 name=$9 sssd=${10}
 mount -t tmpfs -o mode=0755 tmpfs "$mounts"
 cd "$mounts"
 mkdir below upper scratch root
-mount -t squashfs -o ro,loop "$squashfs" below
+mount_root "$version" below
 mount -t overlay -o nosuid,lowerdir=below,upperdir=upper,workdir=scratch overlay root
 mount -t proc proc root/proc
 mount --rbind /dev root/dev

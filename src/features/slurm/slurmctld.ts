@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { shellProgram } from '../../base/shell.ts';
 import { type Farm, serverName } from '../../config/farm.ts';
-import { squashfsFile } from '../../image/manifest.ts';
+import mountRoot from '../../image/root/mount-root.sh' with { type: 'text' };
 import { sssdDirectory } from '../sssd/settings.ts';
 import { slurmUser } from './accounts.ts';
 import { batchPaths } from './paths.ts';
@@ -55,7 +55,7 @@ export function sssdStamp(farm: Farm): string {
 export function startSlurmctld(farm: Farm, image: string, onLine: (line: string) => void): Slurmctld {
   const { mounts, rendered, munge, accounts, saved, orders, mungeKey } = batchPaths(farm.directory);
   const args = [
-    join(image, squashfsFile),
+    image,
     mounts,
     rendered,
     munge,
@@ -67,7 +67,7 @@ export function startSlurmctld(farm: Farm, image: string, onLine: (line: string)
     farm.sssd ? sssdDirectory(farm.directory) : '',
   ];
   const namespaces = ['--mount', '--propagation', 'private', '--uts', '--pid', '--fork', '--kill-child=TERM'];
-  const script = shellProgram(slurmctld, {
+  const script = shellProgram(mountRoot + slurmctld, {
     slurm_id: String(slurmUser.uid),
     state_path: savedPath,
     hosts_file: hostsFile,

@@ -5,6 +5,7 @@ import { globMatches } from '../../vfs/tags/glob.ts';
 import { neededLibraries } from '../formats/elf.ts';
 import type { ManifestEntry } from '../formats/mtree.ts';
 import { imagesSource } from '../recipe.ts';
+import { closedPaths } from '../root/closed-files.ts';
 
 /** More patterns, in the image. */
 const ownListPath = 'etc/farm/boot-pack';
@@ -20,7 +21,7 @@ export function contentPath(rootDirectory: string, { path }: ManifestEntry): Buf
   return Buffer.concat([Buffer.from(rootDirectory), Buffer.from(`/${path}`, 'latin1')]);
 }
 
-/** Returns regular files in reading order. A pack is public, so they are all world-readable. */
+/** Returns regular files in reading order. A pack is public, so none of them is closed. */
 export function filesReadAtBoot(entries: readonly ManifestEntry[], rootDirectory: string): ManifestEntry[] {
   const byPath = new Map(entries.map((entry) => [entry.path, entry]));
   const byName = new Map(entries.map((entry) => [basename(entry.path), entry.path]));
@@ -28,10 +29,11 @@ export function filesReadAtBoot(entries: readonly ManifestEntry[], rootDirectory
   const lists = [join(imagesSource, 'boot-pack.txt'), ...(ownList ? [contentPath(rootDirectory, ownList)] : [])];
   const lines = lists.flatMap((list) => readFileSync(list, 'latin1').split('\n')).map((line) => line.trim());
   const excluded = lines.filter((line) => line.startsWith('!/')).map((line) => line.slice(2));
+  const closed = closedPaths(entries);
   const chosen = new Map<number | string, ManifestEntry>();
   const add = (path: string | undefined): void => {
     const file = path === undefined ? undefined : resolveFile(byPath, path);
-    if (file === undefined || file.size === 0 || (file.mode & 0o004) === 0 || file.path.includes('\n')) return;
+    if (file === undefined || file.size === 0 || closed.has(file.path) || file.path.includes('\n')) return;
     if (chosen.has(file.inode ?? file.path) || excluded.some((pattern) => globMatches(pattern, file.path))) return;
     chosen.set(file.inode ?? file.path, file);
     for (const name of librariesOf(contentPath(rootDirectory, file))) {

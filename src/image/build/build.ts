@@ -13,13 +13,14 @@ import { parseKernelConfig } from '../boot/kernel-config.ts';
 import { installLoaders, type MissingLoader, writeNetBootImage } from '../boot/loader-packages.ts';
 import { translateImageError } from '../failure.ts';
 import { formatMtree } from '../formats/mtree.ts';
-import { type BuiltImage, squashfsFile } from '../manifest.ts';
+import type { BuiltImage } from '../manifest.ts';
 import type { OnProgress } from '../progress.ts';
 import { type NewVersionLink, openBuildDirectory, removeBuild } from '../publish.ts';
 import { isPackageName, loadRecipe, type Recipe } from '../recipe.ts';
 import type { RecipeFile } from '../recipe-file.ts';
 import { RootWriter } from '../root/root-writer.ts';
-import { packSquashfs, requireSquashTools } from '../root/squash.ts';
+import { packSplitRoot } from '../root/split-root.ts';
+import { requireSquashTools } from '../root/squash.ts';
 import { unpack } from '../root/unpack-root.ts';
 import { publicModulus } from '../sign.ts';
 import { bootstrap, requireMmdebstrap } from './bootstrap.ts';
@@ -97,11 +98,11 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
       options,
     );
     onProgress(steps[2]);
-    await packSquashfs({
+    await packSplitRoot({
       entries,
       attributes,
       rootDirectory: join(building, 'root'),
-      output: join(building, squashfsFile),
+      building,
       epoch: recipe.epoch,
       onProgress: (fraction) => onProgress(steps[2], undefined, fraction),
       signal: options.signal,

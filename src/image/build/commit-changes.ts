@@ -14,7 +14,7 @@ import { neededKernelArgs } from '../distros/kernel-args.ts';
 import { RootView } from '../distros/root-view.ts';
 import { useOwnLoaders, withoutSignedLoaders } from '../distros/secure-boot.ts';
 import { formatMtree, type ManifestEntry, parseMtree } from '../formats/mtree.ts';
-import { type BuiltImage, type ImageManifest, squashfsFile } from '../manifest.ts';
+import type { BuiltImage, ImageManifest } from '../manifest.ts';
 import type { OnProgress } from '../progress.ts';
 import type { NewVersionLink } from '../publish.ts';
 import { loadRecipe } from '../recipe.ts';
@@ -100,7 +100,7 @@ export async function commitChanges(options: ChangeOptions, close: () => void): 
   const files = new Map(entries.map((entry) => [entry.path, entry]));
   const { release } = hasNewKernel(before, entries) ? newestKernel(files, rootDirectory) : manifest.kernel;
   const config = readKernelConfig(files, rootDirectory, release);
-  const packing = { entries, attributes, rootDirectory, output: join(building, squashfsFile), epoch: manifest.epoch };
+  const packing = { entries, attributes, rootDirectory, building, epoch: manifest.epoch };
   await packRoot({ ...packing, onProgress: (done) => onProgress(steps[1], undefined, done), signal }, release, config);
   onProgress(steps[2]);
   const boot = await updateBootFiles(options, before, entries);

@@ -10,6 +10,7 @@ import { FarmError } from '../../base/errors.ts';
 import { missingCapabilities } from '../../base/installed/privileges.ts';
 import { shellProgram } from '../../base/shell.ts';
 import { proxyVariables } from '../apt/proxy.ts';
+import mountRoot from '../root/mount-root.sh' with { type: 'text' };
 import { readProgramTar } from '../root/root-source.ts';
 import type { Bind } from './binds.ts';
 import { kernelTools, withoutInitrd } from './kernel-tools.ts';
@@ -21,8 +22,7 @@ export interface ImageChroot {
   readonly image: string;
   /** Release of the image's kernel. */
   readonly release: string;
-  /** Path of the version's root.squashfs. */
-  readonly squashfs: string;
+  readonly versionDirectory: string;
   /** Directory for the layers of the overlay. */
   readonly work: string;
 }
@@ -53,8 +53,7 @@ const badTargetStatus = 65;
 /** Creates the workspace in `work`, which must not exist. Throws `image.privilege`, `image.no-ram-root`. */
 export function openChroot(image: string, versionDirectory: string, release: string, work: string): ImageChroot {
   requireRoot();
-  const squashfs = join(versionDirectory, 'root.squashfs');
-  if (!existsSync(squashfs)) {
+  if (!existsSync(join(versionDirectory, 'root.squashfs'))) {
     throw new FarmError(
       'image.no-ram-root',
       `${versionDirectory} has no root.squashfs, which farm needs to run commands in an image`,
@@ -66,7 +65,7 @@ export function openChroot(image: string, versionDirectory: string, release: str
   for (const layer of ['below', 'upper', 'scratch', 'root', 'tools']) mkdirSync(join(work, layer));
   for (const [name, text] of Object.entries({ ...kernelTools, release: `${release}\n` }))
     writeFileSync(join(work, 'tools', name), text);
-  return { image, release, squashfs, work };
+  return { image, release, versionDirectory, work };
 }
 
 /** Gives the image's apt these lines of apt.conf. They are on a tmpfs there, and the image's own settings win. */
@@ -90,7 +89,7 @@ export async function runInChroot(
   binds: readonly Bind[],
   signal: AbortSignal,
 ): Promise<number> {
-  const script = shellProgram(enterImage, { marker: enteredMark });
+  const script = shellProgram(mountRoot + enterImage, { marker: enteredMark });
   const parentsFirst = [...binds].sort((a, b) => a.target.length - b.target.length);
   const program = [
     'unshare',
@@ -100,7 +99,7 @@ export async function runInChroot(
     script,
     'farm-image',
     inside.work,
-    inside.squashfs,
+    inside.versionDirectory,
     inside.image,
     ...parentsFirst.flatMap(({ source, target, access }) => [source, target, access]),
     '--',
@@ -177,10 +176,10 @@ export async function readChangedRoot<T>(
     ...namespaces,
     'sh',
     '-c',
-    shellProgram(packImage),
+    shellProgram(mountRoot + packImage),
     'farm-image',
     inside.work,
-    inside.squashfs,
+    inside.versionDirectory,
     String(epoch),
   ];
   return readProgramTar('unshare', args, inside.image, signal, consume);

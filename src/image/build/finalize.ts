@@ -1,7 +1,7 @@
 // Ends a build: derives the files that speed up a boot, signs files, computes the version from checksums, writes
 // manifest.json, shares unchanged files with the current version, and publishes the version.
 import { createHash, type KeyObject } from 'node:crypto';
-import { createReadStream, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, createReadStream, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { makeWorldReadable } from '../../base/files/owner.ts';
 import { writeBootPack } from '../boot/boot-pack.ts';
@@ -9,8 +9,17 @@ import { commonInitramfsFile } from '../boot/common-initramfs.ts';
 import { partsFile, partsIndexFile, splitInitramfs } from '../boot/initramfs-parts.ts';
 import { absentLoaders, loaderContents, writeNetBootImage } from '../boot/loader-packages.ts';
 import { pieceList, piecesSuffix } from '../boot/pieces.ts';
-import { type BuiltImage, bootPackFile, type ImageManifest, squashfsFile, versionOf } from '../manifest.ts';
+import { parseMtree } from '../formats/mtree.ts';
+import {
+  type BuiltImage,
+  bootPackFile,
+  closedSquashfsFile,
+  type ImageManifest,
+  squashfsFile,
+  versionOf,
+} from '../manifest.ts';
 import { linkedVersion, type NewVersionLink, publish } from '../publish.ts';
+import { closedPaths } from '../root/closed-files.ts';
 import { shareFiles } from '../share-files.ts';
 import { signatureSuffix, signFile } from '../sign.ts';
 
@@ -44,12 +53,20 @@ export async function finalizeImage(
   // Files in root/ already have their owners and modes.
   const paths = ['manifest.json', ...Object.keys(contents)].flatMap((path) => [path, dirname(path)]);
   for (const path of new Set(paths)) makeWorldReadable(join(building, path), dirname(imageDirectory));
+  restrictClosedFiles(building);
   const current = linkedVersion(imageDirectory, 'current');
   // A version that is there already is kept, or replaced if it is damaged.
   if (current !== undefined && !existsSync(join(imageDirectory, version)))
     await shareFiles(building, join(imageDirectory, current), signal);
   signal.throwIfAborted();
   return { name, version, directory: await publish(building, imageDirectory, version, link), manifest };
+}
+
+/** Keeps the server's own users, and nginx, from the squashfs that has the closed files. */
+function restrictClosedFiles(building: string): void {
+  const [file = squashfsFile] = present(building, [closedSquashfsFile]);
+  const hasClosedFiles = closedPaths(parseMtree(readFileSync(join(building, 'root.mtree')))).size > 0;
+  if (hasClosedFiles) chmodSync(join(building, file), 0o600);
 }
 
 /** An initramfs that was copied from an older image can use none of them. */
@@ -84,7 +101,7 @@ async function signContents(key: KeyObject, building: string): Promise<void> {
 async function hashContents(building: string): Promise<ImageManifest['contents']> {
   const names = [
     ...['root.mtree', squashfsFile, 'kernel', 'initramfs'],
-    ...present(building, [bootPackFile, commonInitramfsFile, partsFile, partsIndexFile]),
+    ...present(building, [bootPackFile, closedSquashfsFile, commonInitramfsFile, partsFile, partsIndexFile]),
     ...readdirSync(building).filter((name) => name.endsWith(signatureSuffix) || name.endsWith(piecesSuffix)),
     ...loaderContents(building),
   ].sort();

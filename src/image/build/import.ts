@@ -28,7 +28,7 @@ import { revokedLoaders, startsSecurely, useOwnLoaders, withoutSignedLoaders } f
 import { architectureOf, wantedPrograms } from '../distros/traits.ts';
 import { translateImageError } from '../failure.ts';
 import { formatMtree, type ManifestEntry } from '../formats/mtree.ts';
-import { type BuiltImage, type ImageManifest, squashfsFile } from '../manifest.ts';
+import type { BuiltImage, ImageManifest } from '../manifest.ts';
 import { blobStoreName } from '../oci/blob-store.ts';
 import type { ContainerSource } from '../oci/import-source.ts';
 import { unpackContainer } from '../oci/unpack-container.ts';
@@ -107,10 +107,9 @@ export async function importImage(options: ImportOptions): Promise<ImportedImage
     const config = readKernelConfig(files, rootDirectory, release);
     onProgress('[2/4] Pack the root');
     const epoch = entries.reduce((latest, { mtime }) => Math.max(latest, mtime.seconds), 0);
-    const output = join(building, squashfsFile);
     const onPacked = (done: number): void => onProgress('[2/4] Pack the root', undefined, done);
     await packRoot(
-      { entries, attributes, rootDirectory, output, epoch, onProgress: onPacked, signal },
+      { entries, attributes, rootDirectory, building, epoch, onProgress: onPacked, signal },
       release,
       config,
     );

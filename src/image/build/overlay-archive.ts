@@ -1,4 +1,5 @@
-// Builds a tar and a listing of a node's rendered overlays and tagged image files, for nodes that run from RAM.
+// Builds a tar and a listing of a node's rendered overlays and of the image's tagged and closed files, for nodes that
+// run from RAM.
 import { readFileSync } from 'node:fs';
 import { FarmError } from '../../base/errors.ts';
 import {
@@ -11,6 +12,7 @@ import { type Base, type BaseObject, type Content, firstOverlayId, firstPrivateI
 import type { TagClient } from '../../vfs/tags/tags.ts';
 import { snapshotPath } from '../agent-snapshot.ts';
 import { type TarEntry, tarEnd, tarHead, tarPadding } from '../formats/tar.ts';
+import { isWorldReadable } from '../root/closed-files.ts';
 
 /** The tar is built in memory on every boot; large files belong in the image. */
 const maxOverlayBytes = 64 << 20;
@@ -18,19 +20,22 @@ const maxOverlayBytes = 64 << 20;
 interface Found {
   readonly path: string;
   readonly object: BaseObject;
+  /** True for an image's closed file. The build has limited their size. */
+  readonly isUnpacked: boolean;
 }
 
 /**
- * Reproducibly archives everything `client` sees in `base` that the squashfs lacks under that name. `world-readable`
- * omits restricted files, and `listed` adds the listing by which the agent follows later changes. Throws `FarmError`
- * `overlay.size`.
+ * Reproducibly archives everything `client` sees in `base` that the squashfs lacks under that name. `unpacked` has the
+ * image's paths that it leaves out. `world-readable` omits restricted files, and `listed` adds the listing by which the
+ * agent follows later changes. Throws `FarmError` `overlay.size`.
  */
 export function overlayArchive(
   base: Base,
   client: TagClient,
   files: 'all' | 'listed' | 'world-readable' = 'all',
+  unpacked: ReadonlySet<string> = new Set(),
 ): Buffer {
-  const found = findOverlay(base, client, files === 'world-readable' ? files : 'all');
+  const found = findOverlay(base, client, files === 'world-readable' ? files : 'all', unpacked);
   checkSize(found, client);
   const records = found.flatMap(({ path, object }) => record(path, object));
   if (files !== 'listed') return Buffer.concat([...records, tarEnd]);
@@ -46,9 +51,10 @@ export function overlayArchive(
 export function listOverlay(
   base: Base,
   client: TagClient,
+  unpacked: ReadonlySet<string>,
   only?: readonly string[],
 ): { readonly listing: OverlayListing; readonly read: (index: number) => Buffer } {
-  const found = findOverlay(base, client, 'all')
+  const found = findOverlay(base, client, 'all', unpacked)
     .filter(isListed)
     .filter(({ path }) => only?.some((prefix) => path.startsWith(prefix)) ?? true);
   checkSize(found, client);
@@ -75,7 +81,12 @@ function listingOf({ version }: Base, found: readonly Found[]): OverlayListing {
   return { version, digest: contentDigest(JSON.stringify(entries)), entries };
 }
 
-function findOverlay(base: Base, client: TagClient, files: 'all' | 'world-readable'): readonly Found[] {
+function findOverlay(
+  base: Base,
+  client: TagClient,
+  files: 'all' | 'world-readable',
+  unpacked: ReadonlySet<string>,
+): readonly Found[] {
   const root = base.object(base.root);
   const found: Found[] = [];
   const included = (id: number): BaseObject | undefined => {
@@ -87,12 +98,9 @@ function findOverlay(base: Base, client: TagClient, files: 'all' | 'world-readab
       const object = included(id);
       if (object === undefined) continue;
       const at = path === '' ? name : `${path}/${name}`;
-      // A tagged file is visible under a name other than its stored one. Check the directory entry, since a hard link
-      // has several names.
-      const added =
-        includeAll || (id >= firstOverlayId && id < firstPrivateId) || directory.directory?.raw.get(name)?.id !== id;
+      const added = includeAll || isAdded(directory, name, id);
       if (at === snapshotPath) continue; // optional, and the node needs the memory
-      if (added) found.push({ path: at, object });
+      if (added || unpacked.has(at)) found.push({ path: at, object, isUnpacked: !added });
       if (object.kind === 'directory') walk(object, at, added);
     }
   };
@@ -100,8 +108,19 @@ function findOverlay(base: Base, client: TagClient, files: 'all' | 'world-readab
   return found.sort((a, b) => (a.path < b.path ? -1 : 1));
 }
 
+/**
+ * True for an overlay's file, and for a tagged file, which is visible under a name other than its stored one. That shows
+ * in the directory entry, since a hard link has several names.
+ */
+function isAdded({ directory }: BaseObject, name: string, id: number): boolean {
+  return (id >= firstOverlayId && id < firstPrivateId) || directory?.raw.get(name)?.id !== id;
+}
+
 function checkSize(found: readonly Found[], client: TagClient): void {
-  const bytes = found.reduce((sum, { object }) => sum + (object.kind === 'file' ? object.size : 0), 0);
+  const bytes = found.reduce(
+    (sum, { object, isUnpacked }) => sum + (object.kind === 'file' && !isUnpacked ? object.size : 0),
+    0,
+  );
   if (bytes > maxOverlayBytes) {
     const hint = "add large files to the image's recipe instead, or boot these nodes with root: nfs";
     throw new FarmError(
@@ -110,12 +129,6 @@ function checkSize(found: readonly Found[], client: TagClient): void {
       hint,
     );
   }
-}
-
-/** Directories must also be searchable. */
-function isWorldReadable({ kind, mode }: BaseObject): boolean {
-  const needed = kind === 'directory' ? 0o555 : 0o444;
-  return (mode & needed) === needed;
 }
 
 function record(path: string, object: BaseObject): readonly Buffer[] {

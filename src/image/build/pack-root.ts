@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { release as serverRelease } from 'node:os';
 import { unlessError } from '../../base/errors.ts';
 import { type KernelConfig, kernelCompressions, parseKernelConfig } from '../boot/kernel-config.ts';
-import { packSquashfs, type SquashOptions } from '../root/squash.ts';
+import { packSplitRoot, type SplitOptions } from '../root/split-root.ts';
 
 /** The server mounts it for `farm image exec` and for Slurm's controller. */
 function serverCompressions(): readonly string[] | undefined {
@@ -13,12 +13,12 @@ function serverCompressions(): readonly string[] | undefined {
 }
 
 export function packRoot(
-  options: Omit<SquashOptions, 'compressions'>,
+  options: Omit<SplitOptions, 'compressions'>,
   release: string,
   config: KernelConfig | undefined,
 ): Promise<void> {
   const ofNodes = kernelCompressions('squashfs', release, config);
   const ofServer = serverCompressions();
   const ofBoth = ofNodes.filter((name) => ofServer?.includes(name) ?? true);
-  return packSquashfs({ ...options, compressions: ofBoth.length > 0 ? ofBoth : ofNodes });
+  return packSplitRoot({ ...options, compressions: ofBoth.length > 0 ? ofBoth : ofNodes });
 }

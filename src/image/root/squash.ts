@@ -138,11 +138,15 @@ async function* archive({ entries, attributes, rootDirectory, onProgress }: Squa
   yield tarEnd;
 }
 
+/** Returns those of a file's attributes that a squashfs keeps. */
+export function storedAttributes(attributes: ExtendedAttributes | undefined): ExtendedAttributes {
+  return new Map([...(attributes ?? [])].filter(([name]) => supportedAttribute.test(name)));
+}
+
 function tarEntry(entry: ManifestEntry, attributes: ExtendedAttributes | undefined): TarEntry {
   const { path, kind, mode, uid, gid, mtime, target, device } = entry;
   if (kind === 'socket')
     throw new FarmError('image.tar', `${path} is a socket, which belongs to a running program and not in an image`);
-  const supported = new Map([...(attributes ?? [])].filter(([name]) => supportedAttribute.test(name)));
   return {
     path,
     kind,
@@ -153,7 +157,7 @@ function tarEntry(entry: ManifestEntry, attributes: ExtendedAttributes | undefin
     size: kind === 'file' ? entry.size : 0,
     target,
     device,
-    attributes: supported,
+    attributes: storedAttributes(attributes),
   };
 }
 

@@ -135,6 +135,16 @@ describe('an installer in an image', () => {
     expect(run(['image', 'exec', 'tiny', '--', ...words]).stdout).toBe(`${output}\n`);
   });
 
+  it('finds the closed files, which are packed apart, and keeps them', () => {
+    expect(exec([], 'umask 077; mkdir -p /etc/shut/in; echo kept >/etc/shut/in/file').status).toBe(0);
+    const closed = () => readFileSync(join(images, 'tiny/current/root.mtree'), 'latin1').match(/^\.\/etc\/shut.*/gm);
+    const before = closed();
+    expect(existsSync(join(images, 'tiny/current/closed.squashfs'))).toBe(true);
+    expect(exec([`${source}:/etc/shut/in/place`], 'cat /etc/shut/in/file; echo >/etc/copy').stdout).toBe('kept\n');
+    expect(closed()).toEqual(before);
+    expectWhole();
+  });
+
   it('reads bound directories and files, of which the image keeps nothing', () => {
     const binds = [source, `${source}:/opt/new/place`, `${source}/a:/etc/licence:ro`];
     expect(exec(binds, `cat '${source}/a' /opt/new/place/a /etc/licence >/etc/copy`).status).toBe(0);

@@ -211,7 +211,8 @@ async function treeOf(text: string, more: Partial<typeof about> = {}): Promise<r
   expect(verifyVersion(directory, version, manifest, () => {})).toEqual([]);
   const out = at('squash');
   rmSync(out, { recursive: true, force: true });
-  run('unsquashfs', '-no-progress', '-dest', out, join(directory, 'root.squashfs'));
+  for (const layer of ['root.squashfs', 'closed.squashfs'].filter((name) => name in manifest.contents))
+    run('unsquashfs', '-no-progress', '-force', '-dest', out, join(directory, layer));
   return withoutMountPoints(await listed(out));
 }
 

@@ -251,7 +251,6 @@ if (isWhole) {
   const files = [
     'kernel',
     'initramfs',
-    'root.squashfs',
     'kernel.sig',
     'initramfs.sig',
     'root.squashfs.sig',

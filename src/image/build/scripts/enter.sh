@@ -1,12 +1,12 @@
-# Runs a command in an image with a writable overlay. Arguments: work directory, squashfs, image name; source, target and
-# access of each bind; --; command.
+# Runs a command in an image with a writable overlay. Follows mount-root.sh.
+# Arguments: work directory, the version's directory, image name; source, target and access of each bind; --; command.
 # Descriptor 3 receives setup errors, or $marker on success. The shell stays PID 1, which ignores Ctrl-C, and exits with
 # the command's status.
 exec 4>&2 2>&3
 set -eu
 # Paths are relative, because mount options cannot contain commas or colons.
 cd "$1"
-mount -t squashfs -o ro,loop "$2" below
+mount_root "$2" below
 image=$3
 shift 3
 

@@ -1,7 +1,7 @@
 # Mounts an image for a trial, in new namespaces for mounts, processes, the network and the host name. Standard input is
 # a tar archive with the files that lie on top of the image. All writes go to memory, and end with the namespaces.
 # Arguments: the version's directory; the host name; the addresses of the loopback interface, as one word; the command,
-# which starts in the mounted root.
+# which starts in the mounted root. Follows mount-root.sh.
 set -eu
 version=$1 host=$2 addresses=$3
 shift 3
@@ -10,7 +10,7 @@ shift 3
 mount -t tmpfs -o mode=0700,size=512m tmpfs "$version/root"
 cd "$version/root"
 mkdir image layer upper work merged
-mount -t squashfs -o ro,loop ../root.squashfs image
+mount_root .. image
 tar --extract --numeric-owner --same-permissions --directory layer
 # These directories hide whatever else the image has under their names, such as a link that leads out of it.
 for name in dev proc run tmp; do

@@ -9,6 +9,7 @@ import { missingCapabilities } from '../../../base/installed/privileges.ts';
 import { perlProgram } from '../../../base/perl/perl.ts';
 import { printable } from '../../../base/printable.ts';
 import { shellProgram } from '../../../base/shell.ts';
+import mountRoot from '../../root/mount-root.sh' with { type: 'text' };
 import confine from './confine.pl' with { type: 'text' };
 import library from './library.sh' with { type: 'text' };
 import mount from './mount.sh' with { type: 'text' };
@@ -69,7 +70,7 @@ export async function askInSandbox(sandbox: Sandbox, { script, args }: Question)
   if (sandbox.signal.aborted) return untested('interrupted');
   const command = [
     ...['--pdeathsig', 'KILL', 'unshare', ...namespaces],
-    ...['sh', '-c', shellProgram(mount), 'farm-trial', resolve(directory), host, addresses.join(' ')],
+    ...['sh', '-c', shellProgram(mountRoot + mount), 'farm-trial', resolve(directory), host, addresses.join(' ')],
     ...['perl', '-e', perlProgram(confine), confinedMark],
     ...['/bin/sh', '-c', `exec 2>&1\n${shellProgram(library + script)}`, 'farm-trial', ...args],
   ];
