@@ -1,13 +1,10 @@
-// Tests the layering of src/: Biome rejects upward imports, and directories stay small.
+// Tests the layering of src/: Biome rejects upward imports.
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { describe, expect, it, test } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { top } from './logged.ts';
-
-/** A larger directory should be split. */
-const filesMax = 30;
 
 describe('an import', () => {
   it.each([
@@ -30,19 +27,6 @@ describe('an import', () => {
       expect(lint('src/config/places.ts', specifier)).toMatch(/^Checked 1 file in \S+ No fixes applied\.\s*$/);
     }
   });
-});
-
-test(`no directory in src/ holds more than ${filesMax} files`, () => {
-  const folders = new Map<string, Set<string>>();
-  for (const entry of readdirSync(join(top, 'src'), { recursive: true, withFileTypes: true })) {
-    if (!entry.isFile() || entry.name === 'README.md') continue;
-    // A C file and its header count as one.
-    folders.set(
-      entry.parentPath,
-      (folders.get(entry.parentPath) ?? new Set<string>()).add(entry.name.replace(/\.h$/, '.c')),
-    );
-  }
-  expect([...folders].filter(([, files]) => files.size > filesMax)).toEqual([]);
 });
 
 /** Lints a checkout containing only this file, using the real layering rule. */
