@@ -25,6 +25,7 @@ const order = [
   'host',
   'web',
   'report',
+  'migrations',
   'server',
   'cli',
   'features',

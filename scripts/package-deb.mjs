@@ -50,8 +50,7 @@ const suggests = [
   'busybox-static',
   'uidmap',
   'nbdkit',
-  'wireguard-tools',
-  'nftables',
+  'wireguard-go',
   'dnsmasq-base',
 ];
 
@@ -205,7 +204,7 @@ function control(root) {
     Architecture: architecture,
     Maintainer: maintainer,
     'Installed-Size': size,
-    Depends: hasNode ? 'libc6 (>= 2.36), iproute2' : 'iproute2',
+    Depends: [...(hasNode ? ['libc6 (>= 2.36)'] : []), 'iproute2', 'nftables', 'wireguard-tools'].join(', '),
     Recommends: recommends.join(', '),
     Suggests: suggests.join(', '),
     Section: 'admin',

@@ -1,5 +1,5 @@
 // The farm.service of the Debian package. farm.yaml is unknown at packaging time, so the unit allows for shared paths,
-// where nodes create device files, and for `internet` and `swap`.
+// where nodes create device files, and for `sealed`, `internet` and `swap`.
 
 import { parseFarm } from '../src/config/config.ts';
 import { loadFeatureSettings, loadParts, useFeatures } from '../src/config/features.ts';
@@ -9,6 +9,7 @@ import type { UnitFile } from '../src/host/systemd/unit-file.ts';
 
 const anyFarm = `
 name: any
+sealed: true
 swap: { server: 1g }
 networks: { main: { interface: eth1, address: 10.11.0.1/24, internet: true } }
 profiles: { default: { shared: [/home] } }

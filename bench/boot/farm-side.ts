@@ -30,7 +30,7 @@ export async function makeFarm(directory: string, count: number, sealed = false)
       interface: 'farm0',
       address: '10.11.0.1/24',
       range: '10.11.0.11-10.11.0.250',
-      switches: sealed ? ['sealed'] : [],
+      switches: { sealed },
     },
     [],
   );

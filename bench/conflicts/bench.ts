@@ -144,7 +144,16 @@ export async function bench({ nodes, rounds, isTiny, against }: Options): Promis
   const work = mkdtempSync(join(top, '.farm', 'conflicts-'));
   try {
     const directory = join(work, 'this');
-    execFileSync(process.execPath, [command, 'init', directory, '--interface', 'farm0', '--address', '10.11.0.1/16']);
+    execFileSync(process.execPath, [
+      command,
+      'init',
+      directory,
+      '--no-sealed',
+      '--interface',
+      'farm0',
+      '--address',
+      '10.11.0.1/16',
+    ]);
     const hex = (value: number): string => value.toString(16).padStart(2, '0');
     farm(directory, 'add-node', ...upTo(nodes).map((id) => `52:54:00:25:${hex(id >> 8)}:${hex(id & 255)}`));
     const next = await makeVersions(directory, isTiny);

@@ -39,6 +39,7 @@ export const servers = {
       const lines = [
         'name: bench',
         'domain: farm.test',
+        'sealed: false',
         'networks:',
         `  main: ${network}`,
         ...(known.length === 0 ? [] : ['nodes:', ...known]),

@@ -116,6 +116,7 @@ export function writeFarm(directory, images, nodes, settings = '', network = loo
     'name: bench',
     'domain: bench.lan',
     ...settings.split('\n'),
+    ...(/^sealed:/m.test(settings) ? [] : ['sealed: false']),
     'networks:',
     `  main: { interface: ${network.nic}, address: ${network.server}/${prefix} }`,
     'nodes:',

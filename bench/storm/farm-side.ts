@@ -13,7 +13,11 @@ import { type Side, type SideParts, startProgram } from './side.ts';
 
 export async function makeFarm(directory: string, { pcs }: Network): Promise<void> {
   const range = `${pcs.at(0)?.address}-${pcs.at(-1)?.address}`;
-  initFarm(directory, { name: 'storm', interface: nic, address: `${serverAddress}/${prefix}`, range }, []);
+  initFarm(
+    directory,
+    { name: 'storm', interface: nic, address: `${serverAddress}/${prefix}`, range, switches: { sealed: false } },
+    [],
+  );
   // The peers serve a root and nothing else.
   const config = join(directory, 'farm.yaml');
   writeFileSync(config, readFileSync(config, 'utf8').replace(/^ {4}shared:.*\n/m, ''));

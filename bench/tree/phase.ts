@@ -83,6 +83,7 @@ const phases: Readonly<Record<string, () => Promise<Cost>>> = {
     const node = `n1: { id: 1, mac: "52:54:00:00:00:01", ip: ${client.address} }`;
     makeSmallFarm(farm, [
       'name: bench',
+      'sealed: false',
       'networks: { main: { interface: lo, address: 10.11.0.1/24 } }',
       `nodes: { ${node} }`,
     ]);

@@ -58,7 +58,9 @@ try {
     asJson = command.opts()['json'] === true;
     namedDirectory = program.opts<{ directory?: string }>().directory;
     if (quickCommands.includes(program.args[0] ?? '')) return;
-    ({ editedFarms } = await import('../config/edit/own-edits.ts'));
+    const edits = await import('../config/edit/own-edits.ts');
+    edits.editor.isCommand = program.args[0] !== 'serve';
+    ({ editedFarms } = edits);
     await (await import('./preconditions.ts')).checkPreconditions(command, entries, features);
     if (entries.get(program.args[0] ?? '')?.affectsConflicts?.includes(command.name()) === true)
       reportConflicts = await (await import('./caused-conflicts.ts')).watchForConflicts(command);

@@ -1,14 +1,15 @@
 // Refuses, before a command starts, an edit that a feature forbids, and work on a disk that is missing.
 
 import type { Command } from 'commander';
-import { FarmError } from '../base/errors.ts';
+import { FarmError, unlessError } from '../base/errors.ts';
 import { refuseUnmounted } from '../base/files/mounts.ts';
 import { stateDirectory } from '../config/directory.ts';
 import { requireDisks, requireOwnDisks } from '../config/disks/missing.ts';
+import { storedFormat } from '../config/format.ts';
 import { type CommandEntry, type Feature, requireInCharge } from '../feature.ts';
 import { farmDirectory } from './options.ts';
 
-/** Throws `disk.missing`, and the refusals of features. */
+/** Throws `disk.missing`, `format.unknown`, and the refusals of features. */
 export async function checkPreconditions(
   command: Command,
   entries: ReadonlyMap<string, CommandEntry>,
@@ -25,6 +26,7 @@ export async function checkPreconditions(
     command.opts()['dryRun'] !== true;
   const directory = isEdit || parts !== undefined ? farmIfAny(command) : undefined;
   if (directory === undefined) return;
+  unlessError(['EACCES'], () => storedFormat(directory));
   if (isEdit) {
     refuseUnmounted(stateDirectory(directory), directory);
     await requireInCharge(features, directory);

@@ -194,6 +194,8 @@ export interface Farm {
   readonly upload: { readonly limitBytes: number; readonly replace: boolean } | undefined;
   /** The name of the farm's trust policy, for `trustOf`. */
   readonly trust: string;
+  /** A choice that the administrator must write into farm.yaml before any command edits it. */
+  readonly undecided?: ConfigWarning;
   /** Bytes that private trees leave free on the server's disk. */
   readonly reserve: number;
   /** Public keys authorized for root on nodes, in authorized_keys format. */

@@ -44,11 +44,18 @@ export interface NamedAddress {
   readonly role: string;
 }
 
-/** A key that `farm init` writes as a comment, and switches on for an option of the same name or after a question. */
+export interface InitQuestion {
+  readonly intro?: string;
+  readonly text: string;
+}
+
+/** A key that `farm init` writes, and switches for an option of the same name or after a yes to its question. */
 export interface InitSwitch {
   readonly key: string;
   readonly place: 'farm' | 'network';
   readonly comment: string;
+  /** The help of the option `--no-KEY`, if the key is on by default. Any other key is written as a comment. */
+  readonly offHelp?: string;
   /** True if the key is left out where another DHCP server gives out the addresses. */
   readonly needsFullDhcp?: boolean;
   /** The comment lines that follow the key. */
@@ -56,12 +63,10 @@ export interface InitSwitch {
   /** Returns what the administrator should know about the new farm. */
   readonly notice?: (farm: Farm) => string | undefined;
   readonly optionHelp: string;
-  /** Returns undefined if the key is on, or makes no sense on this machine. */
-  readonly question: (farm: Farm) => Promise<{ readonly intro?: string; readonly text: string } | undefined>;
-  /** Returns the Debian packages without which the server must not start. */
-  readonly missingPackages?: (farm: Farm) => Promise<readonly string[]>;
-  /** Returns the missing Debian packages that only the feature needs. */
-  readonly wantedPackages?: (farm: Farm) => Promise<readonly string[]>;
+  /** Returns undefined if the key is switched already, or makes no sense on this machine. */
+  readonly question: (farm: Farm) => Promise<InitQuestion | undefined>;
+  /** Returns the Debian packages that the server lacks for this key. */
+  readonly missingPackages: (farm: Farm) => Promise<readonly string[]>;
 }
 
 export interface FeatureSettings<

@@ -1,5 +1,6 @@
 // The interface of a trust policy: how far the server trusts its network and its nodes. trust.ts chooses one.
 import type { Ipv4 } from '../base/addresses.ts';
+import type { ValidationIssue } from '../base/validation-errors.ts';
 import type { Access } from '../protocols/nfs/access.ts';
 import type { CallerCheck } from '../protocols/nfs/exports.ts';
 import type { Farm, Network, Node } from './farm.ts';
@@ -36,6 +37,8 @@ export interface NodeTrust {
   readonly commonPaths: readonly SharedPath[];
   /** The kernel modules that a node needs to reach its root, besides the driver of its NIC. */
   readonly kernelModules: readonly string[];
+  /** Returns the error of a `setting` that is safe only if all nodes are trusted, for the given `reason`. */
+  refuse(setting: string, reason: string): readonly ValidationIssue[];
   /** Returns the server's address for NFS and all else that only nodes may use. */
   serverAddress(network: Pick<Network, 'server'>): Ipv4;
   /** Returns undefined if nodes reach those services directly. */

@@ -1,4 +1,4 @@
-// Chooses a farm's trust policy, and defines the default: the open farm, which trusts its network and its nodes.
+// Chooses a farm's trust policy, and defines the open farm, which trusts its network and its nodes.
 import { type Farm, nfsdPaths, type Profile } from './farm.ts';
 import { trustPolicies } from './features.ts';
 import type { NodeTrust } from './node-trust.ts';
@@ -10,6 +10,7 @@ export const openTrust: NodeTrust = {
   checksLogins: false,
   commonPaths: [checkpointsShared],
   kernelModules: [],
+  refuse: () => [],
   serverAddress: ({ server }) => server,
   tunnel: () => undefined,
   ownKey: () => undefined,

@@ -20,6 +20,7 @@ export function ambiguousName(name: string): string | undefined {
 
 export function configWarnings(farm: Farm): readonly ConfigWarning[] {
   return [
+    ...(farm.undecided === undefined ? [] : [farm.undecided]),
     ...nameWarnings(farm),
     ...commandLineWarnings(farm),
     ...ipxeWarnings(farm),

@@ -18,7 +18,8 @@
 //   lists it.
 //
 // Three kinds of setting do not follow an edit at once. Those of `startupValues` are published, but need a restart. The
-// trust policy stays until `applyTrust`. An edit that moves a shared path to or from nfsd is rejected.
+// trust policy stays until `applyTrust`, also through a restart. An edit that moves a shared path to or from nfsd is
+// rejected.
 
 import { type FSWatcher, lstatSync, mkdirSync, realpathSync, watch } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
@@ -30,6 +31,7 @@ import { readKey } from '../config/edit/key-file.ts';
 import { type Farm, type Network, nfsdPaths } from '../config/farm.ts';
 import { featureSettings } from '../config/features.ts';
 import { indexFarm, type Registry } from '../config/registry.ts';
+import { recordTrust, trustInForce } from '../config/trust-in-force.ts';
 import { accountFiles, accountsDirectory } from '../config/users/server-account-files.ts';
 import { configWarnings } from '../config/warnings.ts';
 import type { OverlaySource } from '../templating/render.ts';
@@ -56,7 +58,7 @@ export interface LiveFarmOptions {
   readonly log: Log;
   /** Directory of passwd, group and shadow for `users_from_server`. */
   readonly accounts?: string;
-  /** True for the server, which keeps the history of accounts. */
+  /** True for the server, which keeps the history of accounts and the trust policy in force. */
   readonly keepsHistory?: boolean;
   /** Reloads the farm; the server uses a worker process. */
   readonly readAgain?: (request: FarmReadRequest) => Promise<FarmReading>;
@@ -101,8 +103,9 @@ export class LiveFarm {
     this.options = options;
     this.directory = options.directory;
     this.key = readKey(options.directory);
+    if (options.keepsHistory === true) this.trust = trustInForce(options.directory);
     this.current = this.applyReading(readFarm(this.nextRequest()));
-    this.trust = this.current.farm.trust;
+    this.keepTrust();
     this.keepServers(this.current.farm);
   }
 
@@ -256,7 +259,13 @@ export class LiveFarm {
   async applyTrust(trust: string): Promise<void> {
     this.trust = trust;
     await this.readNow();
+    this.keepTrust();
+  }
+
+  /** Makes the published policy that of later readings, and of the next server. */
+  private keepTrust(): void {
     this.trust = this.current.farm.trust;
+    if (this.options.keepsHistory === true) recordTrust(this.directory, this.trust);
   }
 
   /** Resolves once all changes detected so far are published or rejected. */

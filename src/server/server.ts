@@ -6,6 +6,7 @@ import { type HttpRoutes, startHttpServer } from '../boot/http/server.ts';
 import { controlSocket, stateDirectory } from '../config/directory.ts';
 import { requireBootDisks } from '../config/disks/missing.ts';
 import { readKey } from '../config/edit/key-file.ts';
+import { migrate } from '../migrations/migrate.ts';
 import { announceAddresses, watchAddresses, withAddressHint } from './address-watch.ts';
 import { prepareLeases, startDhcp } from './dhcp-service.ts';
 import { watchDisks } from './disk-watch.ts';
@@ -76,6 +77,7 @@ export async function startFarmServer(options: FarmServerOptions): Promise<Servi
   };
   try {
     const { directory, log, clock } = options;
+    migrate(directory);
     const stateWatch = new StateWatch(
       directory,
       (socketPath) => startHttpServer({ socketPath, routes, log, clock }),

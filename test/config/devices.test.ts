@@ -70,7 +70,7 @@ it('refuses to remove an entry that is not inherited', () => {
 });
 
 it('refuses swap on a disk in a sealed farm', () => {
-  const text = `sealed: true\n${rackYaml('disks: { a: { device: /dev/sda, swap: 1g } }')}`;
+  const text = rackYaml('disks: { a: { device: /dev/sda, swap: 1g } }').replace('sealed: false', 'sealed: true');
   expect(() => parseFarm(text, '/srv/rack')).toThrow("users' memory would stay readable");
 });
 

@@ -8,6 +8,7 @@ import { templateValues } from '../../src/overlays/values.ts';
 import { renderOverlay } from '../../src/templating/render.ts';
 import { readOverlaySources } from '../../src/templating/sources.ts';
 import { haSetting } from '../support/ha-chapter.ts';
+import { openUnlessStated } from '../support/open-farm.ts';
 
 const plain = `name: lab
 networks: { main: { interface: eth1, address: 10.11.0.1/24 } }
@@ -48,7 +49,7 @@ const sources = readOverlaySources(builtinOverlays);
 function filesWith(...names: readonly string[]): readonly string[] {
   const text = parseDocument(plain);
   for (const [path, value] of names.map((name) => features[name]!)) text.setIn(path.split('.'), value);
-  const values = templateValues(parseFarm(String(text), '/srv/lab'), Buffer.alloc(32), '');
+  const values = templateValues(parseFarm(openUnlessStated(String(text)), '/srv/lab'), Buffer.alloc(32), '');
   return renderOverlay(sources, values).map(({ path }) => path);
 }
 
@@ -69,7 +70,7 @@ it.each(pairs.filter((pair) => !isRefused(pair)))('%s and %s add their files to 
 
 it.each(['sealed: true', 'ssh_between_nodes: false'])('%s leaves out the files of host-based ssh', (line) => {
   const isHostBased = (path: string) => /shosts|farm-nodes\.conf|_key\.pub/.test(path);
-  const values = templateValues(parseFarm(`${plain}${line}\n`, '/srv/lab'), Buffer.alloc(32), '');
+  const values = templateValues(parseFarm(openUnlessStated(`${plain}${line}\n`), '/srv/lab'), Buffer.alloc(32), '');
   expect(common.filter(isHostBased)).toHaveLength(4);
   expect(renderOverlay(sources, values).filter(({ path }) => isHostBased(path))).toEqual([]);
 });

@@ -7,6 +7,7 @@ import { bottleneckFindings, type SpeedFacts } from '../../src/doctor/doctor-bot
 import { haSetting } from '../support/ha-chapter.ts';
 
 const plain = `name: lab
+sealed: false
 networks: { main: { interface: eth1, address: 10.11.0.1/24 } }
 profiles: { default: { shared: [/home] } }
 `;

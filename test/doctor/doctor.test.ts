@@ -14,6 +14,7 @@ import { parseFilterTables } from '../../src/doctor/firewall/tables.ts';
 import { selectNodes } from '../../src/nodes/select-nodes.ts';
 
 const text = (network = '', rest = ''): string => `name: lab
+sealed: false
 networks:
   main: { interface: eth1, address: 10.11.0.1/24${network} }
 nodes:
@@ -310,7 +311,7 @@ describe('farm doctor', () => {
     await once(server, 'listening');
     const { port } = server.address() as AddressInfo;
     const here = parseFarm(
-      `name: lab\nhttp_port: ${port}\nnetworks: { main: { interface: lo, address: 127.0.0.1/8 } }\n`,
+      `name: lab\nhttp_port: ${port}\nsealed: false\nnetworks: { main: { interface: lo, address: 127.0.0.1/8 } }\n`,
       '/lab',
     );
     const tried = await tryPorts(here);

@@ -1,12 +1,14 @@
 // Which blocked ports keep a farm from booting, and what `farm doctor` advises for firewalld.
+
 import { describe, expect, it } from 'vitest';
 import { parseFarm } from '../../src/config/config.ts';
 import { firewallFindings } from '../../src/doctor/firewall/findings.ts';
 import { parseFilterTables } from '../../src/doctor/firewall/tables.ts';
+import { openUnlessStated } from '../support/open-farm.ts';
 
 function farmWith(network: string, rest = '') {
   return parseFarm(
-    `name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24, ${network} } }\n${rest}`,
+    openUnlessStated(`name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24, ${network} } }\n${rest}`),
     '/lab',
   );
 }

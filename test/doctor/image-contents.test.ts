@@ -17,6 +17,7 @@ beforeEach(() => {
 
 async function findings(image: Partial<MadeImage>, profile = '', settings = ''): Promise<readonly string[]> {
   const config = `name: lab
+sealed: false
 networks: { main: { interface: eth1, address: 10.11.0.1/24, range: 10.11.0.10-10.11.0.99 } }
 profiles: { default: { ${profile} } }
 nodes: { n1: { id: 1, mac: "52:54:00:00:00:01", ip: 10.11.0.10 } }

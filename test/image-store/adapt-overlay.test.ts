@@ -1,4 +1,5 @@
 // What the built-in overlay becomes in the roots of other distributions.
+
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,6 +10,7 @@ import { adaptOverlay } from '../../src/image-store/adapt-overlay.ts';
 import { trialOverlay } from '../../src/overlays/farm-overlay.ts';
 import type { OverlayFile } from '../../src/vfs/graft.ts';
 import { publicKey } from '../overlays/managed/served-node.ts';
+import { openUnlessStated } from '../support/open-farm.ts';
 import { debian, type Files, rocky8, rocky9, runtime, slurmIn, suse, viewOf } from '../support/viewed-root.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'farm-adapt-'));
@@ -19,7 +21,7 @@ networks: { lab: { interface: eth1, address: 10.11.0.1/24, range: 10.11.0.10-10.
 profiles: { default: { image: own } }
 nodes: { n1: { id: 1, ip: 10.11.0.10, mac: '52:54:00:00:00:01' } }
 ${settings}`;
-  return trialOverlay(parseFarm(text, directory), directory, builtinOverlays).files;
+  return trialOverlay(parseFarm(openUnlessStated(text), directory), directory, builtinOverlays).files;
 }
 
 const withUsers = overlayOf('users: { ann: { uid: 2001 } }\nbatch: slurm');

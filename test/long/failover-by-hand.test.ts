@@ -7,6 +7,7 @@ import { farmOn, nodeStatus, StandbyRoom, shellReady } from './failover/standby-
 
 const config = `name: lab
 nfs: { processes: 1 }
+sealed: false
 networks:
   main: { interface: eth1, address: 10.11.0.1/24 }
 profiles:

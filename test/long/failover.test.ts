@@ -15,6 +15,7 @@ import { Witness } from './failover/witness.ts';
 const farmYaml = `name: lab
 reserve: 0
 nfs: { processes: 1 }
+sealed: false
 networks:
   main: { interface: eth1, address: 10.11.0.1/24 }
 profiles:

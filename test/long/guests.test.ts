@@ -113,11 +113,13 @@ beforeAll(async () => {
 nodes:
   n1: { id: 1, mac: "52:54:00:fa:00:01", ip: 10.11.0.11, profile: open }
   n2: { id: 2, mac: "52:54:00:fa:00:02", ip: 10.11.0.12, profile: catalog }
-sealed: true
 printer: ipp://10.11.0.5/ipp/print
 `;
   editConfig((text) =>
-    text.replace(/^ {4}range: .*\n/m, '$&    dhcp: proxy\n').replace(/^profiles:.*/ms, () => profiles),
+    text
+      .replace('sealed: false', 'sealed: true')
+      .replace(/^ {4}range: .*\n/m, '$&    dhcp: proxy\n')
+      .replace(/^profiles:.*/ms, () => profiles),
   );
   farm(directory, 'user', 'add', 'ann', '--make-password');
   const machines = loadFarm(directory).nodes.flatMap(({ name, mac }) =>

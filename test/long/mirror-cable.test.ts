@@ -7,7 +7,7 @@ import { until } from './failover/emulated-pc.ts';
 import { Room } from './failover/room.ts';
 import { clusterRoot } from './failover/server-disk.ts';
 
-const farmYaml = `name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\n${haSetting}`;
+const farmYaml = `name: lab\nsealed: false\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\n${haSetting}`;
 const room = new Room('mirror-cable');
 
 /** systemd-networkd waits for a NIC's entry in the database of udev, which does not run on these servers. */

@@ -16,6 +16,7 @@ const passwordOf = (user: string): string => `secret-${user}`;
 const farmYaml = `name: lab
 nfsd: [/home]
 nfs: { processes: 1 }
+sealed: false
 networks:
   main: { interface: eth1, address: 10.11.0.1/24 }
 profiles:

@@ -17,6 +17,7 @@ const nodeLine = (id: number, rest = ''): string =>
   `n${id}: { id: ${id}, mac: "${macOf(id)}", ip: 10.11.0.1${id}${rest} }`;
 const farmYaml = `name: lab
 nfs: { processes: 1 }
+sealed: false
 networks:
   main: { interface: eth1, address: 10.11.0.1/24 }
 profiles:

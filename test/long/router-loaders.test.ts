@@ -30,7 +30,7 @@ beforeAll(async () => {
   directory = makeFarm('router-loaders');
   const config = join(directory, 'farm.yaml');
   const text = readFileSync(config, 'utf8').replace(/^ {4}range: .*\n/m, '$&    dhcp: proxy\n');
-  writeFileSync(config, `sealed: true\n${text}`);
+  writeFileSync(config, text.replace(/^sealed: false/m, 'sealed: true'));
   for (const machine of machines) {
     farm(directory, 'add-node', machine.mac, '--name', machine.name);
     farm(directory, 'node', 'set', machine.name, `loader=${machine.loader}`);

@@ -12,6 +12,7 @@ let server: FreshServer;
 const run = (script: string) => server.run(`export FARM_DIR=/srv/room; ${script}`);
 const upgrade = 'dpkg -i farm_*_amd64.deb 2>&1';
 const makeRoom = "farm init room --interface eth1; sed -i 's/^nodes:.*/nodes:/' room/farm.yaml";
+const stayOpen = "sed -i '1i sealed: false' room/farm.yaml";
 const mainPid = '$(systemctl show farm -P MainPID)';
 const servedVersion = `grep '"version"' /proc/${mainPid}/root/usr/share/farm/package.json`;
 
@@ -31,6 +32,8 @@ beforeAll(async () => {
     'dbus',
     'procps',
     'openssh-client',
+    'nftables',
+    'wireguard-tools',
     ...['mmdebstrap', 'squashfs-tools', 'xz-utils', 'zstd', 'kmod'],
   ]);
   server = await startFreshServer({ systemd: true, root });
@@ -69,8 +72,14 @@ test("so it is under a lab's supervisor, whose server may run in a virtual machi
   expect(output).toMatch(/pid \d+: node .*supervisor\.js.*\nfailed\n0\.4\.0$/s);
 });
 
-test('a service goes on with its old files, and still follows farm.yaml', { timeout: 300_000 }, async () => {
+test('so it is until a farm that has run open says whether it is sealed', async () => {
   await run('farm unit --install');
+  const output = await run(`${upgrade} || echo failed; farm --version`);
+  expect(output).toMatch(/\/srv\/room has run unsealed.*"adopt: users".*\nfailed\n0\.4\.0$/s);
+  await run(stayOpen);
+});
+
+test('a service goes on with its old files, and still follows farm.yaml', { timeout: 300_000 }, async () => {
   const before = await run(`echo ${mainPid}`);
   expect(await run(upgrade)).toMatch(/To finish the upgrade from 0\.4\.0:.*Run: systemctl restart farm\n/s);
   expect(await run('farm --version')).toBe(manifest.version);
@@ -105,7 +114,7 @@ test("doctor leads through the upgrade of 0.5.0's package, and then says no more
   timeout: 300_000,
 }, async () => {
   const doctor = () => run('farm doctor || [ $? = 1 ]');
-  await run(`dpkg -i farm_0.5.0_all.deb 2>&1; mv room earlier-room; ${makeRoom}; farm unit --install`);
+  await run(`dpkg -i farm_0.5.0_all.deb 2>&1; mv room earlier-room; ${makeRoom}; ${stayOpen}; farm unit --install`);
   await run('mkdir -p room/overlays/root/etc; echo search lab > room/overlays/root/etc/resolv.conf');
   expect(await run(upgrade)).toMatch(/To finish the upgrade from 0\.5\.0:/);
   await expectReloadToWork(1);

@@ -29,7 +29,7 @@ cd room
 farm lab up 1 --memory 256 --accel tcg > ../lab.log
 trap 'farm lab down > ../lab.log' EXIT`;
 const boot = /* sh */ `for _ in $(seq 200); do farm status | grep -q '^n1 .* up ' && break; sleep 2; done
-farm status | grep '^n1 '`;
+farm status | grep -e '^n1 ' -e '^Sealed'`;
 const isUp = /^n1 .* up .*busybox, Linux 6\./;
 const isServing = /^farm serve: ready/m;
 
@@ -67,11 +67,13 @@ function installTools(): string {
 
 async function bootsOnFreshDebian(install: string): Promise<void> {
   const { run, srv } = await freshWithPackages();
-  expect(await run(`${install}\n${startLab}\n${boot}`)).toMatch(isUp);
+  const status = await run(`${install}\n${startLab}\n${boot}`);
+  expect(status).toMatch(isUp);
+  expect(status).toContain('Sealed. No TPM: n1.');
   execFileSync('cp', ['-an', join(srv, 'room/images/minimal'), packages]);
 }
 
-describe('on a fresh Debian 13, a PC boots after installing', { timeout: 900_000 }, () => {
+describe('on a fresh Debian 13, a sealed PC boots after installing', { timeout: 900_000 }, () => {
   test('the Debian package', () => bootsOnFreshDebian(ways['the Debian package']));
   itInLongForm('the tarball', () => bootsOnFreshDebian(`${installTools()}\n${ways['the tarball']}`));
 });
@@ -104,7 +106,7 @@ describeInLongForm('on this machine, a server runs after installing', () => {
   test('a git URL', () => servesOnThisMachine('a git URL'));
 });
 
-test('under systemd, farm init --yes configures the interface and starts the service', async () => {
+test('under systemd, farm init --yes configures the interface and starts a sealed server', async () => {
   const { run } = await freshWithPackages({ systemd: true });
   await run(`until [ -S /run/systemd/private ]; do sleep 0.1; done; dpkg -i packages/farm_*.deb; systemctl is-system-running --wait || true
     systemctl start systemd-networkd; ip link add eth1 type veth peer name pc; ip link set pc up`);
@@ -112,7 +114,7 @@ test('under systemd, farm init --yes configures the interface and starts the ser
     'eth1 has 10.11.0.1/24; systemd-networkd keeps it in',
   );
   expect(await run('systemctl is-enabled farm; systemctl is-active farm; ss -Hltn sport = :2049')).toMatch(
-    /^enabled\nactive\nLISTEN .* 10\.11\.0\.1:2049 /,
+    /^enabled\nactive\nLISTEN .* 198\.19\.0\.1:2049 /,
   );
 });
 

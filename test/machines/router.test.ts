@@ -20,7 +20,7 @@ beforeAll(async () => {
   directory = makeFarm('router-test');
   const config = join(directory, 'farm.yaml');
   const text = readFileSync(config, 'utf8').replace(/^ {4}range: .*\n/m, '$&    dhcp: proxy\n');
-  writeFileSync(config, `sealed: true\n${text}`);
+  writeFileSync(config, text.replace(/^sealed: false/m, 'sealed: true'));
   lab = await labOf(directory, { machines: [pc], powerOn: false, router: [upstreamDns] });
   await connectInternet(lab);
 });

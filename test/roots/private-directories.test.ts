@@ -34,7 +34,7 @@ const clock = { now: () => 1_800_000_000_000 };
 const n1 = ipv4('10.11.0.10');
 
 function yaml(node: string): string {
-  return `name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\nprofiles: { default: { image: test, quota: { bytes: 8k, objects: 50 } } }
+  return `name: lab\nsealed: false\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\nprofiles: { default: { image: test, quota: { bytes: 8k, objects: 50 } } }
 nodes:\n  n1: { id: 1, mac: "52:54:00:12:34:56", ip: 10.11.0.10${node} }\n`;
 }
 

@@ -137,7 +137,7 @@ describe.each(['full', 'proxy', 'off'])('with dhcp: %s', (mode) => {
     const networks = { main: { interface: 'eth1', address: '10.11.0.1/24', dhcp: mode } };
     writeFileSync(
       join(directory, 'farm.yaml'),
-      JSON.stringify({ name: 'lab', networks, nodes: { n1: { id: 1, mac, ip: '10.11.0.10' } } }),
+      JSON.stringify({ name: 'lab', sealed: false, networks, nodes: { n1: { id: 1, mac, ip: '10.11.0.10' } } }),
     );
     writeFileSync(join(directory, 'overlays/reinstall'), 'password');
     live = new LiveFarm({ directory, builtinOverlays: [top], programFiles: [], log: silentLog });

@@ -54,6 +54,7 @@ function initFarm(name: string): string {
     command,
     'init',
     directory,
+    '--no-sealed',
     '--name',
     name,
     '--interface',

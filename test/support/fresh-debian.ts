@@ -28,7 +28,7 @@ export interface FreshServer {
 /** What the Debian package needs to build the `minimal` image, run a lab, and be a service with the batch queue. */
 const packages = [
   ...['iproute2', 'mmdebstrap', 'squashfs-tools', 'xz-utils', 'zstd', 'kmod', 'openssh-client'],
-  ...['qemu-system-x86', 'ipxe-qemu'],
+  ...['nftables', 'wireguard-tools', 'wireguard-go', 'qemu-system-x86', 'ipxe-qemu'],
   ...['systemd-sysv', 'udev', 'dbus', 'libnss-systemd', 'procps', 'rpcbind'],
 ];
 

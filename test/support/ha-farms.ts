@@ -5,7 +5,7 @@ import { type HaFile, haFiles } from '../../src/features/ha/files.ts';
 import { haSetting } from './ha-chapter.ts';
 import { unitsOf } from './server-units.ts';
 
-const networks = 'name: lab\nnetworks:\n  main: { interface: eth1, address: 10.11.0.1/24 }\n';
+const networks = 'name: lab\nsealed: false\nnetworks:\n  main: { interface: eth1, address: 10.11.0.1/24 }\n';
 
 const fence = (plug: number): string =>
   `fence: { agent: fence_apc_snmp, options: { ip: 192.168.8.5, plug: ${plug}, community: 'a"<&' } }`;

@@ -24,7 +24,12 @@ export async function killUnderLoad(kills: number, seed: number): Promise<Readon
   const space = `fk${process.pid}`;
   const version = await makeImage(join(farm, 'images'), { name: 'debian-13', files: { 'home/readme': '' } });
   makeSmallFarm(farm, [
-    ...['name: lab', 'nfs: { processes: 2 }', 'networks: { main: { interface: lo, address: 10.11.0.1/24 } }'],
+    ...[
+      'name: lab',
+      'sealed: false',
+      'nfs: { processes: 2 }',
+      'networks: { main: { interface: lo, address: 10.11.0.1/24 } }',
+    ],
     'profiles: { default: { root_access: { privileged: false }, shared: [{ path: /home, squash: none, privileged: false }] } }',
     ...['nodes:', ...[1, 2].map((id) => `  n${id}: { id: ${id}, mac: "52:54:00:00:01:0${id}", ip: 10.11.0.1${id} }`)],
   ]);

@@ -3,6 +3,7 @@
 /** `profile` and `n1` are further keys, in YAML's flow style. */
 export function rackYaml(profile = '', n1 = ''): string {
   return `name: rack
+sealed: false
 networks:
   main: { interface: eth1, address: 10.11.0.1/24 }
   second: { interface: eth2, address: 10.12.0.1/24 }

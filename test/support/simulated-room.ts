@@ -43,6 +43,7 @@ export async function simulateRoom({ nodes, jobsEach, settings = '' }: RoomOptio
     command,
     'init',
     directory,
+    '--no-sealed',
     '--name',
     'lab',
     '--interface',

@@ -133,7 +133,7 @@ class Reader {
       .replace(/^apt-get install \S*farm_.*/, 'npm install && npm install -g .');
     const output = shown
       ?.replace(/^Build the image classroom(.*) y$/m, `Build the image ${this.image}$1 n`)
-      .replace(/^(Seal the farm.*) y$/m, `$1 ${this.sealed ? 'y' : 'n'}`);
+      .replace(/^(Can only administrators.*) n$/m, `$1 ${this.sealed ? 'n' : 'y'}`);
     const [program, ...words] = command.split(' ');
     const outside = this.cwd.replace(/^\/srv/, join(this.scratch, 'srv'));
     if (program === 'cd') this.cwd = words.join(' ');
@@ -156,9 +156,9 @@ class Reader {
     const switchOn = (pc: string) => () => this.lab.power(pc, 'on');
     const waiting = new Map<RegExp, () => unknown>([
       [/^Leave the addresses .*\[y\/N\]/m, press('y\r')],
-      [/^Seal the farm.*\[y\/N\]/m, press(this.sealed ? 'y\r' : 'n\r')],
+      [/^Can only administrators.*\[y\/N\]/m, press(this.sealed ? 'n\r' : 'y\r')],
+      [/^Let busy programs.*\[y\/N\]/m, press('\r')],
       [/^Start .*\[y\/N\]/m, press('y\r')],
-      [/^Install .*\[y\/N\]/m, press('n\r')],
       [/^Build .*\[y\/N\]/m, press('n\r')],
       [/^Password for \w+: /m, press(`${typedPassword}\r`)],
       [/^Once more: /m, press(`${typedPassword}\r`)],

@@ -1,4 +1,5 @@
 // Imports a root once, and shows its table with different overlays of the farm.
+
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -7,6 +8,7 @@ import * as features from '../../src/features/index.ts';
 import { type ImportedImage, importImage } from '../../src/image/build/import.ts';
 import { rootSource } from '../../src/image/root/root-source.ts';
 import { makeImage } from './made-image.ts';
+import { openUnlessStated } from './open-farm.ts';
 
 /** Writes files below a directory. They are private, as sssd.conf must be, if their names end in `sssd.conf`. */
 export function writeFiles(top: string, files: Readonly<Record<string, string>>): void {
@@ -46,7 +48,7 @@ export async function importRoot(root: string): Promise<ImportedRoot> {
     rmSync(join(directory, 'overlays'), { recursive: true, force: true });
     writeFiles(join(directory, 'overlays/root'), overlay);
     const text = `name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\n${settings}\n`;
-    writeFiles(directory, { 'farm.yaml': text });
+    writeFiles(directory, { 'farm.yaml': openUnlessStated(text) });
     const { facts, version } = image;
     const table = await importTable({
       directory,

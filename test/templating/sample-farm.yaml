@@ -15,6 +15,7 @@ groups:
   students: { gid: 2000 }
 printer: ipp://10.11.0.5/ipp/print
 veyon: true
+sealed: false
 networks:
   main:
     interface: eth1

@@ -1,10 +1,12 @@
 // Tests doctor's findings about homes that farm does not serve, or has not made.
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { parseFarm } from '../../src/config/config.ts';
 import { homeFindings } from '../../src/users/home-findings.ts';
+import { openUnlessStated } from '../support/open-farm.ts';
 import { makeSmallImage } from '../support/small-farm.ts';
 
 function findings(lines: string, prepare = (_directory: string) => {}): readonly string[] {
@@ -12,7 +14,9 @@ function findings(lines: string, prepare = (_directory: string) => {}): readonly
   onTestFinished(() => rmSync(directory, { recursive: true }));
   prepare(directory);
   const text = `name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\nusers: { ann: { uid: 1001 } }\n${lines}\n`;
-  return homeFindings(parseFarm(text, directory)).map(({ state, message, hint }) => `${state} ${message}; ${hint}`);
+  return homeFindings(parseFarm(openUnlessStated(text), directory)).map(
+    ({ state, message, hint }) => `${state} ${message}; ${hint}`,
+  );
 }
 
 const mount = 'mounts: { /home: "10.11.0.250:/home" }';

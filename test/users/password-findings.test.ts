@@ -1,4 +1,5 @@
 // What the built-in templates make of an image's PAM files, and what farm doctor says if they cannot.
+
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -8,6 +9,7 @@ import { parseFarm } from '../../src/config/config.ts';
 import { trialOverlay } from '../../src/overlays/farm-overlay.ts';
 import { passwordFindings } from '../../src/users/password-findings.ts';
 import { makeImage } from '../support/made-image.ts';
+import { openUnlessStated } from '../support/open-farm.ts';
 
 const head = `name: lab
 networks: { main: { interface: eth1, address: 10.11.0.1/24 } }
@@ -27,7 +29,7 @@ beforeEach(() => {
 afterEach(() => rmSync(directory, { recursive: true }));
 
 function hints(text: string): readonly (string | undefined)[] {
-  const farm = parseFarm(`${head}${text}`, directory);
+  const farm = parseFarm(openUnlessStated(`${head}${text}`), directory);
   const findings = passwordFindings(farm, trialOverlay(farm, directory, builtinOverlays).files);
   return findings.map(({ hint }) => hint?.split('with: ')[1]);
 }

@@ -35,12 +35,13 @@ export function openDemoFarm(directory: string): void {
       printable(`${directory} is not the demo's own farm: ${why}`),
       'nothing was changed; name a new directory with --directory, or boot a farm of your own with: farm lab up',
     );
-  if (isNew) initFarm(directory, { ...settings, switches: ['console_login'] }, []);
+  // The demo's network is private, and it is there to show migration.
+  if (isNew) initFarm(directory, { ...settings, migrate: true, switches: { console_login: true, sealed: false } }, []);
 }
 
-/** A standby has no farm.yaml, and a farm may have lost it. An interrupted demo leaves only keys. */
+/** A standby has no farm.yaml, and a farm may have lost it. An interrupted demo leaves only keys and its format. */
 function whyOccupied(directory: string): string | undefined {
-  const state = listDirectory(stateDirectory(directory)).filter((name) => !/^(\w+-)?key\b/.test(name));
+  const state = listDirectory(stateDirectory(directory)).filter((name) => !/^((\w+-)?key|format)\b/.test(name));
   const parts = [standbyStore(''), allSharedDirectory(''), ...state.map((name) => join(stateDirectory(''), name))];
   const found = parts.find((part) => existsSync(join(directory, part)));
   return found && `it has ${found}, but no ${configFile}`;

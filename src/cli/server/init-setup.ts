@@ -19,33 +19,38 @@ import { installService } from './unit.ts';
 /** Polled every 100 ms, because systemd-networkd assigns the address asynchronously. */
 const maxAddressPolls = 200;
 
-type Confirm = (question: string) => Promise<boolean>;
+/** `notice` tells what else a yes does. */
+export type Confirm = (question: string, notice?: string) => Promise<boolean>;
 
-/** Offers what every server needs and this one lacks, and the packages `forFeatures`. */
-export async function offerPackages(forFeatures: readonly string[], confirm: Confirm): Promise<void> {
-  const packages = [...new Set([...missingServerPackages(), ...forFeatures])];
-  if (packages.length === 0 || findPackageManager() !== 'apt-get') return;
-  if (!(await confirm(`Install the missing packages ${packages.join(', ')}?`))) return;
-  await succeeds(async () => {
-    // This fails if any source does, such as the installer's CD, while the others may well have the packages.
-    spawnSync('apt-get', ['update'], { stdio: 'inherit' });
-    const args = ['install', '--yes', '--no-remove', '--no-install-recommends', ...packages];
-    const { status, signal, error } = spawnSync('apt-get', args, { stdio: 'inherit' });
-    if (status === 0) return;
-    const hint = `correct what it reports, and run: ${installCommand(...packages)}`;
-    throw new FarmError('program.failed', `apt-get ended with ${error?.message ?? signal ?? status}`, hint, error);
-  });
+/** Asks for a step, and after a yes installs the packages that it lacks. Returns true if the step can be taken. */
+async function confirmWith(packages: readonly string[], question: string, confirm: Confirm): Promise<boolean> {
+  if (packages.length === 0) return confirm(question);
+  if (findPackageManager() !== 'apt-get') return false;
+  return (
+    (await confirm(question, `The next step installs the missing packages ${packages.join(', ')}.`)) &&
+    succeeds(async () => installPackages(packages))
+  );
+}
+
+function installPackages(packages: readonly string[]): void {
+  // This fails if any source does, such as the installer's CD, while the others may well have the packages.
+  spawnSync('apt-get', ['update'], { stdio: 'inherit' });
+  const args = ['install', '--yes', '--no-remove', '--no-install-recommends', ...packages];
+  const { status, signal, error } = spawnSync('apt-get', args, { stdio: 'inherit' });
+  if (status === 0) return;
+  const hint = `correct what it reports, and run: ${installCommand(...packages)}`;
+  throw new FarmError('program.failed', `apt-get ended with ${error?.message ?? signal ?? status}`, hint, error);
 }
 
 /** Returns true if the image was built. */
 export async function offerImage({ directory }: Farm, image: string, confirm: Confirm): Promise<boolean> {
-  if (!canBuildImages() || missingServerPackages().length > 0) return false;
-  if (!(await confirm(`Build the image ${image}, which takes some minutes?`))) return false;
+  const question = `Build the image ${image}, which takes some minutes?`;
+  if (!canBuildImages() || !(await confirmWith(missingServerPackages(), question, confirm))) return false;
   const { buildWithProgress } = await import('../build-image.ts');
   return succeeds(() => buildWithProgress(directory, image));
 }
 
-/** Runs the confirmed steps and returns commands for the rest. The server is not started without `missingPackages`. */
+/** Runs the confirmed steps and returns commands for the rest. The server needs `missingPackages`. */
 export async function setUpServer(
   { farm, wouldCompete }: NetworkChoice,
   confirm: Confirm,
@@ -88,11 +93,8 @@ export async function setUpServer(
       ];
   }
   if (wouldCompete) return ['farm doctor   # finds the other DHCP server of this network', service];
-  const isServed =
-    install === '' &&
-    (await confirm('Start the server, now and at every boot?')) &&
-    (await succeeds(() => installService(farm, features, options)));
-  return isServed ? [] : [service];
+  if (!(await confirmWith(missingPackages, 'Start the server, now and at every boot?', confirm))) return [service];
+  return (await succeeds(() => installService(farm, features, options))) ? [] : [`farm unit --install${flags}`];
 }
 
 async function succeeds(step: () => Promise<unknown>): Promise<boolean> {

@@ -1,26 +1,16 @@
 // farm init: creates a farm directory and offers to configure this machine as its server.
 
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { Command, Option } from 'commander';
 import { FarmError } from '../../base/errors.ts';
 import { refuseUnmounted } from '../../base/files/mounts.ts';
-import { installCommand, makeImageCommand } from '../../base/installed/packages.ts';
+import { makeImageCommand } from '../../base/installed/packages.ts';
 import { didYouMean } from '../../base/validation-errors.ts';
-import { shimRisk } from '../../boot/loader-choice.ts';
 import { loadFarm } from '../../config/config.ts';
 import { configFile, imagesDirectory, stateDirectory } from '../../config/directory.ts';
-import { editConfig } from '../../config/edit/edit-config.ts';
-import {
-  assertNoFarm,
-  defaultImage,
-  type InitOptions,
-  initFarm,
-  initSwitches,
-  switchedOn,
-} from '../../config/edit/init-farm.ts';
+import { assertNoFarm, defaultImage, type InitOptions, initFarm, initSwitches } from '../../config/edit/init-farm.ts';
 import type { Farm } from '../../config/farm.ts';
-import type { InitSwitch } from '../../config/feature-settings.ts';
 import { overlapFindings } from '../../doctor/doctor-overlap.ts';
 import { programFinding } from '../../doctor/doctor-programs.ts';
 import type { Feature } from '../../feature.ts';
@@ -30,12 +20,10 @@ import { recipeIn } from '../../image-store/own-recipes.ts';
 import { cidrArgument } from '../options.ts';
 import { printWarnings } from '../print-warnings.ts';
 import { promptYesNo } from '../prompt.ts';
+import { offerChoices } from './init-choices.ts';
 import { chooseInterface } from './init-interface.ts';
 import { chooseDhcp, type NetworkChoice, withModeOption } from './init-network.ts';
-import { offerImage, offerPackages, setUpServer } from './init-setup.ts';
-
-const secureBootNote = `PCs with Secure Boot will boot only once you allow shim; farm status then shows how.
-Note that ${shimRisk}.`;
+import { type Confirm, offerImage, setUpServer } from './init-setup.ts';
 
 export function initCommand(features: readonly Feature[]): Command {
   const command = new Command('init')
@@ -58,13 +46,20 @@ export function initCommand(features: readonly Feature[]): Command {
     )
     .option('--domain <domain>', 'DNS domain of the nodes (default: farm.lan)')
     .option('--image <recipe>', `image that nodes boot, e.g. classroom (default: ${defaultImage})`);
-  for (const { key, optionHelp } of initSwitches()) command.option(`--${key}`, optionHelp);
+  for (const { key, optionHelp, offHelp } of initSwitches()) {
+    command.option(`--${key}`, optionHelp);
+    if (offHelp !== undefined) command.option(`--no-${key}`, offHelp);
+  }
   return command
+    .option('--migrate', 'let busy programs move to idle PCs by themselves; time and ps then miss what they use there')
     .option('--auto-shim', 'also boot PCs with Secure Boot; an older Linux on their disks may then no longer start')
-    .option('--yes', 'configure the interface and install the service without prompting')
+    .option(
+      '--yes',
+      'configure the interface, and install the service with the packages that it needs, without prompting',
+    )
     .addHelpText('after', '\nExample: farm init lab --interface eth1 --address 10.11.0.1/24')
     .action((directory: string, options: InitOptions) => {
-      const switches = initSwitches().flatMap(({ key }) => (command.getOptionValue(key) === true ? key : []));
+      const switches = Object.fromEntries(initSwitches().map(({ key }) => [key, command.getOptionValue(key)]));
       return init(directory, { ...options, switches }, features);
     });
 }
@@ -86,7 +81,11 @@ async function init(
     : withModeOption(resumed, options.dhcp));
   const nics = new Map(localNics(undefined).map((nic) => [nic.name, nic]));
   printWarnings(farm.networks.flatMap((network) => overlapFindings(network, nics)));
-  await setUp(await chooseDhcp(farm, answers === 'terminal'), answers, features);
+  const choice = await chooseDhcp(farm, answers === 'terminal');
+  // The options do not change the farm.yaml of an earlier run, so they answer no question about it.
+  const chosen =
+    answers === 'terminal' ? await offerChoices(choice.farm, resumed === undefined ? options : {}) : choice.farm;
+  await setUp({ ...choice, farm: chosen }, answers, features);
 }
 
 /** Returns the farm in `directory`, if it has no nodes yet and root wants to finish what an earlier run began. */
@@ -122,39 +121,21 @@ async function create(directory: string, options: InitOptions, answers: Answers)
 }
 
 async function setUp(choice: NetworkChoice, answers: Answers, features: readonly Feature[]): Promise<void> {
-  const interactive = answers === 'terminal';
-  const farm = interactive ? await offerChoices(choice.farm) : choice.farm;
+  const { farm } = choice;
   for (const notice of initSwitches().flatMap((each) => each.notice?.(farm) ?? [])) console.log(notice);
-  // --yes stands for the questions about interface and service alone.
-  const ask = async (question: string) => interactive && (await promptYesNo(question, process.stdout));
-  const lacking = async (kind: 'missingPackages' | 'wantedPackages') =>
-    (await Promise.all(initSwitches().map((each) => each[kind]?.(farm) ?? []))).flat();
-  if (interactive)
-    await offerPackages([...(await lacking('missingPackages')), ...(await lacking('wantedPackages'))], ask);
-  const confirm = async (question: string) => answers === 'yes' || (await ask(question));
-  const remaining = await setUpServer({ ...choice, farm }, confirm, await lacking('missingPackages'), features);
+  const confirm: Confirm = async (question, notice) => {
+    if (answers === 'none') return false;
+    if (notice !== undefined) console.log(notice);
+    return answers === 'yes' || promptYesNo(question, process.stdout);
+  };
+  const missing = (await Promise.all(initSwitches().map((each) => each.missingPackages(farm)))).flat();
+  const remaining = await setUpServer(choice, confirm, missing, features);
   const image = farm.profiles[0]?.image ?? defaultImage;
+  // --yes stands for the questions about interface and service alone.
   const isBuilt =
-    existsSync(join(imagesDirectory(farm.directory), image, 'current')) || (await offerImage(farm, image, ask));
-  const installs = (await lacking('wantedPackages')).map((name) => installCommand(name));
-  printNextSteps(isBuilt ? undefined : image, [...(installs.length === 0 ? [] : [installs.join('; ')]), ...remaining]);
-}
-
-async function offerChoices(created: Farm): Promise<Farm> {
-  if (created.autoShim === false) console.log(secureBootNote);
-  let farm = created;
-  for (const each of initSwitches()) farm = await offer(each, farm);
-  return farm;
-}
-
-async function offer({ key, question }: InitSwitch, farm: Farm): Promise<Farm> {
-  // The line may have been removed from the farm.yaml of an earlier run, or the key set by hand.
-  const text = readFileSync(join(farm.directory, configFile), 'utf8');
-  const asked = switchedOn(text, key) === text ? undefined : await question(farm);
-  if (asked === undefined) return farm;
-  if (asked.intro !== undefined) console.log(asked.intro);
-  if (!(await promptYesNo(asked.text, process.stdout))) return farm;
-  return (await editConfig(farm.directory, (current) => switchedOn(current, key))).farm;
+    existsSync(join(imagesDirectory(farm.directory), image, 'current')) ||
+    (answers === 'terminal' && (await offerImage(farm, image, confirm)));
+  printNextSteps(isBuilt ? undefined : image, remaining);
 }
 
 /** `image` is the one that is still to be built. `remaining` lists the commands that complete the host setup. */

@@ -7,7 +7,7 @@ import { editableText, parseFarm } from '../config.ts';
 import { configFile } from '../directory.ts';
 import type { Farm } from '../farm.ts';
 import { underLock } from './config-lock.ts';
-import { editedFarms } from './own-edits.ts';
+import { editedFarms, editor } from './own-edits.ts';
 
 /** Bounds retries after concurrent manual saves. */
 const maxAttempts = 5;
@@ -91,7 +91,9 @@ function applyPlan<Edited extends EditedConfig>(
   for (let attempt = 0; attempt < maxAttempts; attempt++) {
     const bytes = readInput(path);
     const edited = plan(editableText(bytes, directory));
-    const { before, after } = edited;
+    const { before, after, farm } = edited;
+    if (editor.isCommand && farm.undecided !== undefined)
+      throw new FarmError('config.undecided', farm.undecided.message, farm.undecided.hint);
     if (dryRun) return edited;
     if (after !== before && !readInput(path).equals(bytes)) continue;
     const write = (): void => {

@@ -25,8 +25,10 @@ import { configFile, farmSchemaFile, imagesDirectory, overlayDirectory, stateDir
 import type { Farm } from '../farm.ts';
 import type { InitSwitch } from '../feature-settings.ts';
 import { featureSettings } from '../features.ts';
+import { currentFormat, recordFormat } from '../format.ts';
+import { hasServed } from '../trust-in-force.ts';
 import { modeLines, networkComments } from './init-dhcp.ts';
-import { profileDefaults } from './init-profile.ts';
+import { profileDefaults, withMigration } from './init-profile.ts';
 import { makeKey } from './key-file.ts';
 import { newLoginKey } from './login-key.ts';
 import { yamlScalarText } from './nodes-text.ts';
@@ -40,8 +42,10 @@ export interface InitOptions {
   readonly domain?: string | undefined;
   readonly image?: string | undefined;
   readonly autoShim?: boolean | undefined;
-  /** The commented keys, such as those of `initSwitches`, that are switched on. */
-  readonly switches?: readonly string[];
+  /** True if busy programs move to idle nodes by themselves. */
+  readonly migrate?: boolean | undefined;
+  /** The chosen values of `initSwitches`, and of other keys that are written as a comment. */
+  readonly switches?: Readonly<Record<string, boolean | undefined>>;
 }
 
 /** A network interface of this machine, with its IPv4 addresses. */
@@ -111,12 +115,15 @@ export function initFarm(directory: string, options: InitOptions, local: readonl
     autoShim,
     loginKey: loginKey.line,
   });
-  const text = (options.switches ?? []).reduce(switchedOn, plain);
+  let text = options.migrate === true ? withMigration(plain) : plain;
+  for (const [key, isOn] of Object.entries(options.switches ?? {}))
+    if (isOn !== undefined) text = switched(text, key, isOn);
   const farm = parseNewFarm(text, path);
   for (const made of [path, imagesDirectory(path), overlayDirectory(path)]) makeDirectory(made);
   makeDirectory(stateDirectory(path), 0o700);
   ignoreInGit(path);
   makeKey(path);
+  if (!hasServed(path)) recordFormat(path, currentFormat);
   loginKey.save(path);
   replaceFile(join(path, configFile), text);
   return { farm, proposals };
@@ -128,7 +135,7 @@ function joinsNetwork({ dhcp = 'full' }: Pick<InitOptions, 'dhcp'>): boolean {
 }
 
 function refuseExcludedSwitches(options: InitOptions): void {
-  const excluded = initSwitches().find(({ key, needsFullDhcp }) => needsFullDhcp && options.switches?.includes(key));
+  const excluded = initSwitches().find(({ key, needsFullDhcp }) => needsFullDhcp && options.switches?.[key]);
   if (excluded === undefined || !joinsNetwork(options)) return;
   throw new FarmError(
     'usage',
@@ -170,8 +177,9 @@ export function initSwitches(): readonly InitSwitch[] {
   return featureSettings().flatMap(({ initSwitch }) => initSwitch ?? []);
 }
 
-/** Switches one of `initSwitches` on in the text of a new farm.yaml, unless that sets the key already. */
-export function switchedOn(text: string, key: string): string {
+/** Switches one of `initSwitches` in the text of a new farm.yaml, unless its line has been edited. */
+export function switched(text: string, key: string, isOn: boolean): string {
+  if (!isOn) return text.replace(new RegExp(`^( *${key}): true$`, 'm'), '$1: false');
   return new RegExp(`^ *${key}:`, 'm').test(text) ? text : text.replace(`# ${key}: true`, `${key}: true`);
 }
 
@@ -188,12 +196,13 @@ function switchLines(place: InitSwitch['place'], indent: string, options: Pick<I
   const switches = initSwitches().filter(
     (each) => each.place === place && !(each.needsFullDhcp && joinsNetwork(options)),
   );
-  const lines = switches.flatMap(({ key, comment, furtherComments = [] }) => [
-    comment,
-    `${key}: true`,
-    ...furtherComments,
+  const asComments = (lines: readonly string[]) => lines.map((line) => `# ${line}`);
+  const lines = switches.flatMap(({ key, comment, offHelp, furtherComments = [] }) => [
+    ...asComments(comment.split('\n')),
+    `${offHelp === undefined ? '# ' : ''}${key}: true`,
+    ...asComments(furtherComments),
   ]);
-  return lines.map((line) => `${indent}# ${line}\n`).join('');
+  return lines.map((line) => `${indent}${line}\n`).join('');
 }
 
 /** Returns the NICs to which the PCs are most likely connected, the likeliest first. */

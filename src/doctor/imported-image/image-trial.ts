@@ -88,6 +88,7 @@ export async function openTrial(options: TrialOptions): Promise<Trial & { readon
 function trialFarm({ directory, farm: real, image }: TrialOptions, accounts: object): { farm: Farm; node: Node } {
   const config = {
     name: 'trial',
+    sealed: false,
     networks: { trial: { interface: 'eth1', address: '192.0.2.1/24' } },
     profiles: { default: { image } },
     nodes: { n1: { id: 1, ip: '192.0.2.10', mac: '52:54:00:00:00:01' } },

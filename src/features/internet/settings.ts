@@ -28,7 +28,7 @@ export const settings = defineSettings({
     comment: 'Let the nodes reach the internet through this server:',
     optionHelp: 'let the nodes reach the internet through this server',
     question,
-    wantedPackages: async ({ networks }) => (await import('./doctor.ts')).missingInternetPackages(networks),
+    missingPackages: async ({ networks }) => (await import('./doctor.ts')).missingInternetPackages(networks),
   },
 });
 

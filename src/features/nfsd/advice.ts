@@ -1,8 +1,11 @@
 // Tells `farm doctor` whether nfsd can take a shared path from an event loop that cannot keep up with it.
+
+import { join } from 'node:path';
 import { parseDocument } from 'yaml';
-import { InvalidConfigError } from '../../config/config.ts';
+import { readInput } from '../../base/files/read-input.ts';
+import { editableText, InvalidConfigError, parseFarm } from '../../config/config.ts';
+import { configFile } from '../../config/directory.ts';
 import type { Bottleneck } from '../../config/disks/bottleneck.ts';
-import { editConfig } from '../../config/edit/edit-config.ts';
 import { type Farm, nfsdPaths } from '../../config/farm.ts';
 import type { Finding } from '../../doctor/finding.ts';
 import { imagesWithoutClient, lastingObstacle, type Machine, nodesWith, pathObstacle } from './obstacles.ts';
@@ -24,7 +27,7 @@ async function adviceFor(farm: Farm, path: string, machine: Machine): Promise<Fi
   const paths = [...nfsdPaths(farm), path];
   const [image] = imagesWithoutClient(farm, path);
   const refusal =
-    (await configRefusal(farm.directory, paths)) ??
+    configRefusal(farm.directory, paths) ??
     (lastingObstacle(machine) ?? pathObstacle(farm.directory, path))?.message ??
     (image && `image ${image} has no mount.nfs`);
   if (refusal !== undefined) return { check, state: 'ok', message: `not an option for ${path}: ${refusal}` };
@@ -37,17 +40,17 @@ async function adviceFor(farm: Farm, path: string, machine: Machine): Promise<Fi
 }
 
 /** Tries the key on a copy of farm.yaml, so that the rules of all features count. */
-async function configRefusal(directory: string, paths: readonly string[]): Promise<string | undefined> {
+function configRefusal(directory: string, paths: readonly string[]): string | undefined {
   const withKey = (text: string): string => {
     const document = parseDocument(text);
     document.set('nfsd', paths);
     return String(document);
   };
   try {
-    await editConfig(directory, withKey, true);
+    parseFarm(withKey(editableText(readInput(join(directory, configFile)), directory)), directory);
     return undefined;
   } catch (error) {
     if (!(error instanceof InvalidConfigError)) throw error;
-    return error.withoutPositions.replace(/^nfsd(\.\d+)?: /gm, '').replaceAll('\n', '; ');
+    return error.withoutPositions.replace(/^[\w.]+: /gm, '').replaceAll('\n', '; ');
   }
 }

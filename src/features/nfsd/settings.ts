@@ -3,26 +3,27 @@ import * as z from 'zod';
 import type { ValidationIssue } from '../../base/validation-errors.ts';
 import { type Farm, nfsdPaths } from '../../config/farm.ts';
 import { defineSettings, exclusionError } from '../../config/feature-settings.ts';
+import { trustOf } from '../../config/trust.ts';
 import { nfsdPort } from './plan.ts';
 
 export const settings = defineSettings({
   keys: { nfsd: z.array(z.string(), 'expected a list of shared paths, such as [/home]').default([]) },
   reportedKeys: ['nfsd.*'],
   toFarm: ({ nfsd }, { nfs }) => (nfsd.length === 0 ? {} : { nfs: { ...nfs, nfsdPaths: [...new Set(nfsd)] } }),
-  check({ nfsd, sealed, ha, reserve }, farm) {
+  check({ nfsd, ha, reserve }, farm) {
     if (nfsd.length === 0) return [];
     const isWritten = farm.profiles.some(({ shared }) =>
       shared.some(({ path, access }) => nfsd.includes(path) && !access.readOnly),
     );
     const quota = quotaKey(farm);
     const exclusions: readonly (readonly [string, string] | false)[] = [
-      sealed === true && ['sealed', 'nfsd cannot limit a node to the users who have logged in there'],
       ha !== undefined && ['ha', "nfsd's open files and locks would not move to the other server"],
       isWritten && quota !== undefined && [quota, "nfsd does not know farm's quotas; use those of the file system"],
       isWritten && Boolean(reserve) && ['reserve', 'nfsd lets users fill the disk; give the path a disk of its own'],
     ];
     return [
       ...nfsd.flatMap((path, index) => pathErrors(farm, path, index)),
+      ...trustOf(farm).refuse('nfsd', 'nfsd cannot limit a node to the users who have logged in there'),
       ...exclusions.flatMap((each) => (each === false ? [] : [exclusionError('nfsd', ...each)])),
     ];
   },

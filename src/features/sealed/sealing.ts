@@ -1,9 +1,11 @@
 // Turns the seal on and off as farm.yaml says. A running node would lose its root, so a change waits until none runs.
+// A server starts with the setting that was in force, and so goes on waiting.
 
 import { networkInterfaces } from 'node:os';
 import { errorMessage, FarmError } from '../../base/errors.ts';
 import type { HttpResponse } from '../../boot/http/responses.ts';
 import type { HttpRequest } from '../../boot/http/server.ts';
+import { foldNames } from '../../config/host-range.ts';
 import type { Logins } from '../../config/node-trust.ts';
 import { openTrust } from '../../config/trust.ts';
 import type { FarmStatus } from '../../nodes/machines/status.ts';
@@ -28,8 +30,8 @@ const outsideRefusal: HttpResponse = {
 };
 
 export interface SealingOptions extends TunnelServiceOptions {
-  /** Returns true if a node has a root. */
-  readonly isInUse: () => boolean;
+  /** Returns the names of the nodes that may have a root. */
+  readonly runningNodes: () => readonly string[];
   /** The services whose address depends on the seal. */
   readonly services: Pick<NodeServices, 'start' | 'stop'>;
 }
@@ -49,7 +51,10 @@ export class Sealing implements NodeGate {
   }
 
   async prepare(): Promise<void> {
-    if (isSealed(this.options.live.published.farm)) this.tunnels = await TunnelService.start(this.options);
+    const { live, runningNodes } = this.options;
+    if (this.isWanted() !== isSealed(live.published.farm) && runningNodes().length === 0)
+      await this.publish(this.isWanted());
+    if (isSealed(live.published.farm)) this.tunnels = await TunnelService.start(this.options);
     else await this.removeLeftovers();
   }
 
@@ -69,12 +74,16 @@ export class Sealing implements NodeGate {
     this.isServing = true;
     live.onPublish(() => {
       this.tunnels?.followFarm();
-      this.checkIn(0);
+      // After a failure, this would repeat the attempt at once, since each attempt publishes the farm.
+      if (this.isServing || this.isWanted() !== isSealed(live.published.farm)) this.checkIn(0);
     });
+    this.checking = this.check();
+    await this.checking;
   }
 
   refusal({ isTunneled }: HttpRequest): HttpResponse | undefined {
-    return this.tunnels === undefined || isTunneled === true ? undefined : outsideRefusal;
+    const isClosedToOutside = this.tunnels !== undefined || isSealed(this.options.live.published.farm);
+    return isClosedToOutside && isTunneled !== true ? outsideRefusal : undefined;
   }
 
   hasLiveTunnel(node: string): boolean {
@@ -111,18 +120,23 @@ export class Sealing implements NodeGate {
     }, delayMs);
   }
 
+  private isWanted(): boolean {
+    return this.options.live.trustInFile === sealedTrust.name;
+  }
+
   private async check(): Promise<void> {
-    const { live, isInUse, log } = this.options;
-    const wanted = live.trustInFile === sealedTrust.name;
+    const { live, runningNodes, log } = this.options;
+    const wanted = this.isWanted();
     if (this.isClosed) return;
     if (wanted === isSealed(live.published.farm) && this.isServing) {
       this.pending = undefined;
       return;
     }
-    if (this.isServing && isInUse()) {
+    const running = this.isServing ? runningNodes() : [];
+    if (running.length > 0) {
       const pending = {
         reason: `the change to \`sealed: ${wanted}\` takes effect when no node is running`,
-        hint: 'switch all nodes off, or run: farm power restart all',
+        hint: `it waits for ${foldNames(running)}; shut all nodes down, or run: farm power restart all`,
       };
       if (this.pending?.reason !== pending.reason) log('warn', 'sealed.waiting', pending);
       this.pending = pending;
@@ -142,14 +156,17 @@ export class Sealing implements NodeGate {
     }
   }
 
-  /** Files are rendered for the new setting while NFS is down, so that no node gets some of each. */
+  /**
+   * Files are rendered for the new setting while NFS is down, so that no node gets some of each. If the tunnels cannot be
+   * made, NFS stays down.
+   */
   private async switchTo(sealed: boolean): Promise<void> {
-    const { live, services } = this.options;
-    if (sealed) this.tunnels ??= await TunnelService.start(this.options);
+    const { services } = this.options;
     await services.stop();
     this.isServing = false;
-    await live.applyTrust((sealed ? sealedTrust : openTrust).name);
-    if (!isSealed(live.published.farm)) {
+    await this.publish(sealed);
+    if (sealed) this.tunnels ??= await TunnelService.start(this.options);
+    else {
       // Dropped first, so that a failed close is not repeated.
       const { tunnels } = this;
       this.tunnels = undefined;
@@ -157,6 +174,11 @@ export class Sealing implements NodeGate {
     }
     await services.start();
     this.isServing = true;
+  }
+
+  private async publish(sealed: boolean): Promise<void> {
+    const { live } = this.options;
+    await live.applyTrust((sealed ? sealedTrust : openTrust).name);
     if (isSealed(live.published.farm) !== sealed)
       throw new FarmError('sealed.tunnel', 'farm.yaml cannot be loaded', 'the log above says why');
   }

@@ -4,6 +4,7 @@ import type { HttpRequest } from '../../boot/http/server.ts';
 import { loginsPath, pairKeysPath } from '../../cluster/messages/server/peers.ts';
 import { tunnelAddress } from '../../cluster/tunnel.ts';
 import { usesItsRoot } from '../../nodes/machines/status.ts';
+import type { NodeStatus } from '../../nodes/machines/status-response.ts';
 import type { LiveFarm } from '../../overlays/live.ts';
 import type { FeatureServer, FeatureService, NodeCall, ServerContext } from '../../server/feature-server.ts';
 import { onLogIn, onLogOut } from './login-calls.ts';
@@ -17,12 +18,17 @@ export const server: FeatureServer = { open };
 
 function open(context: ServerContext): FeatureService {
   const { live, only, bootTracker, follower, passwords, nodeServices, log, clock } = context;
+  const startedAt = clock.now();
+  // Silence means nothing for the time in which no server has listened.
+  const mayBeRunning = (node: NodeStatus): boolean =>
+    usesItsRoot(node, clock.now()) ||
+    (node.stage !== 'leaving' && usesItsRoot({ ...node, lastSeen: startedAt }, clock.now()));
   const sealing = new Sealing({
     live,
     servesDhcp: only.includes('dhcp'),
     moveNode: (node, address) => follower.move(node, address),
     applyLogins: (logins) => nodeServices.setLogins(logins),
-    isInUse: () => bootTracker.status().nodes.some((node) => usesItsRoot(node, clock.now())),
+    runningNodes: () => bootTracker.status().nodes.flatMap((node) => (mayBeRunning(node) ? node.name : [])),
     services: nodeServices,
     log,
     clock,

@@ -9,6 +9,9 @@ import { LoginChecks } from './file-access.ts';
 
 const nicPrefix = 'farm-';
 
+const openDeclaration =
+  'With `sealed: false`, you declare that only administrators reach the PCs and their switch, as in a locked rack';
+
 export const sealedTrust: NodeTrust = {
   name: 'sealed',
   trustsAddresses: false,
@@ -16,6 +19,9 @@ export const sealedTrust: NodeTrust = {
   // Checkpoints hold the memory of all users' processes.
   commonPaths: [],
   kernelModules: ['wireguard'],
+  refuse: (setting, reason) => [
+    { path: ['sealed'], message: `\`sealed\` and \`${setting}\` exclude each other: ${reason}. ${openDeclaration}` },
+  ],
   serverAddress: () => tunnelAddress,
   tunnel: ({ directory }) => ({ port: tunnelPort, nic: tunnelInterfaceName(directory), nicPrefix }),
   ownKey: (secret, { name }) => Buffer.from(hmac(secret, `agent\0${name}`).toString('hex'), 'latin1'),

@@ -4,9 +4,9 @@ import * as z from 'zod';
 import { FarmError } from '../../base/errors.ts';
 import { hmac } from '../../base/secrets.ts';
 import type { Farm } from '../../config/farm.ts';
-import { defineSettings, exclusionError } from '../../config/feature-settings.ts';
+import { defineSettings } from '../../config/feature-settings.ts';
 import { parseDuration } from '../../config/quantities.ts';
-import { openTrust } from '../../config/trust.ts';
+import { openTrust, trustOf } from '../../config/trust.ts';
 import { withSlurm } from './recipe.ts';
 
 export interface BatchSetting {
@@ -46,16 +46,13 @@ export const settings = defineSettings({
   reportedKeys: ['batch', 'batch.queue', 'batch.sleep_after', 'batch.give_way'],
   maps: { batch: batchObjectSchema },
   toFarm: ({ batch }) => ({ batch }),
-  check: ({ batch, sealed }) =>
-    sealed === true && batch !== undefined
-      ? [
-          exclusionError(
-            'sealed',
-            'batch',
-            'Slurm gives all nodes the same munge key, so root on one node would be root on all',
-          ),
-        ]
-      : [],
+  check: ({ batch }, farm) =>
+    batch === undefined
+      ? []
+      : trustOf(farm).refuse(
+          'batch',
+          'Slurm gives all nodes the same munge key, so root on one node would be root on all',
+        ),
   templateValues: (farm, secret) => (hasQueue(farm) ? { batch: { mungeKey: mungeKey(secret) } } : {}),
   startupValues: (farm) => ({ batch: hasQueue(farm) }),
   completeRecipe: (recipe, { batch }) => (batch === undefined ? recipe : withSlurm(recipe)),

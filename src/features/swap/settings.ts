@@ -3,6 +3,7 @@ import * as z from 'zod';
 import { nbdPort } from '../../cluster/messages/swap.ts';
 import { defineSettings, exclusionError } from '../../config/feature-settings.ts';
 import { sizeSchema } from '../../config/quantities.ts';
+import { trustOf } from '../../config/trust.ts';
 
 declare module '../../config/farm.ts' {
   interface Farm {
@@ -26,9 +27,9 @@ export const settings = defineSettings({
   reportedKeys: ['swap.zram', 'swap.server', 'swap.peers'],
   maps: { swap: swapSchema },
   toFarm: ({ swap: { zram, server = 0, peers = 0 } }) => ({ swap: { zram, server, peers } }),
-  check: ({ swap, sealed, ha }) => [
-    ...(sealed === true && swap.peers !== undefined
-      ? [exclusionError('sealed', 'swap.peers', 'root on a lender could damage the memory of other nodes')]
+  check: ({ swap, ha }, farm) => [
+    ...(swap.peers !== undefined
+      ? trustOf(farm).refuse('swap.peers', 'root on a lender could damage the memory of other nodes')
       : []),
     ...(ha !== undefined && swap.server !== undefined
       ? [exclusionError('ha', 'swap.server', 'a failover would lose the swapped pages; use `swap.peers`')]

@@ -10,6 +10,7 @@ import { lockServer } from '../../../src/roots/server-lock.ts';
 import { listing, put } from '../../support/foreign-files.ts';
 
 const released = `name: demo
+sealed: false
 networks: { main: { interface: farm0, address: 10.11.0.1/24, range: 10.11.0.11-10.11.0.250 } }
 profiles: { default: { image: debian-13, console_login: true } }
 nodes:

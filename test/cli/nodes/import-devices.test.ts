@@ -81,7 +81,7 @@ nodes:
   });
 
   it('loses only the swap partition in a sealed farm', async () => {
-    configure('sealed: true');
+    lab.write('farm.yaml', lab.text().replace('sealed: false', 'sealed: true'));
     expect(await take(warewulf('', disk))).toMatch(/filesystem swap: .*sealed/);
     expect(written().disks).toEqual({ sda: { device: '/dev/sda', scratch: '/scratch', format: 'xfs' } });
   });

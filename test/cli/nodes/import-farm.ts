@@ -26,7 +26,7 @@ export function importFarm() {
     directory = mkdtempSync(join(tmpdir(), 'farm-import-'));
     write(
       'farm.yaml',
-      'name: lab\nnetworks:\n  main: { interface: eth1, address: 10.0.255.1/16, range: 10.0.9.1-10.0.9.99 }\n',
+      'name: lab\nsealed: false\nnetworks:\n  main: { interface: eth1, address: 10.0.255.1/16, range: 10.0.9.1-10.0.9.99 }\n',
     );
   });
   afterEach(() => rmSync(directory, { recursive: true }));

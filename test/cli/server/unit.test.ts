@@ -13,7 +13,7 @@ const directory = join(top, 'lab');
 mkdirSync(directory);
 writeFileSync(
   join(directory, 'farm.yaml'),
-  'name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\n',
+  'name: lab\nsealed: false\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\n',
 );
 afterAll(() => rmSync(top, { recursive: true }));
 

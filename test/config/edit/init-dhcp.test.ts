@@ -40,6 +40,8 @@ it("guesses no address in a router's network, but takes one that is given", () =
 });
 
 it('refuses --internet, unless farm gives the addresses', () => {
-  expect(() => written({ dhcp: 'off', switches: ['internet'] })).toThrow('--internet cannot be used with --dhcp off');
-  expect(written({ dhcp: 'full', switches: ['internet'] })).toContain('\n    internet: true');
+  expect(() => written({ dhcp: 'off', switches: { internet: true } })).toThrow(
+    '--internet cannot be used with --dhcp off',
+  );
+  expect(written({ dhcp: 'full', switches: { internet: true } })).toContain('\n    internet: true');
 });

@@ -30,20 +30,29 @@ function initWithImage(image: string) {
   return { profile: farm.profiles[0], said: proposals.join('\n') };
 }
 
-it.each(['classroom', 'art', 'studio'])('the PCs of a classroom forget, and keep their programs: %s', (image) => {
+it.each(['classroom', 'art', 'studio'])('the PCs of a classroom forget: %s', (image) => {
   const { profile, said } = initWithImage(image);
   expect(profile?.forget).toEqual({ except: [] });
   expect(profile?.shared.map(({ path }) => path)).toEqual(['/home']);
-  expect(profile?.openmosix).toEqual({ adopt: 'off', people_first: true });
   expect(said).toMatch(/^forget true: /m);
-  expect(said).toMatch(/^adopt off: .* mosrun /m);
 });
 
-it.each(['debian-13', 'compute'])('any other farm adopts programs, and init says how to opt out: %s', (image) => {
+it.each(['debian-13', 'compute'])('the PCs of any other farm keep their changes: %s', (image) => {
   const { profile, said } = initWithImage(image);
   expect(profile?.forget).toBeUndefined();
   expect(profile?.shared.map(({ path }) => path)).toEqual(['/home']);
-  expect(profile?.openmosix).toEqual({ adopt: 'users', people_first: true });
   expect(said).not.toContain('forget');
-  expect(said).toMatch(/^adopt users: .* time and ps .* nomig.*`adopt: off`/ms);
+});
+
+it.each([
+  [{}, 'sealed', 'off'],
+  [{ image: 'classroom' }, 'sealed', 'off'],
+  [{ switches: { sealed: true } }, 'sealed', 'off'],
+  [{ switches: { sealed: false } }, 'open', 'off'],
+  [{ switches: { sealed: false }, migrate: true }, 'open', 'users'],
+])('with the options %j, a farm is %s, and has adopt: %s', (options, trust, adopt) => {
+  const directory = mkdtempSync(join(tmpdir(), 'farm-init-'));
+  const { farm } = initFarm(directory, { interface: 'eth1', address: '10.11.0.1/24', ...options }, []);
+  expect(farm.trust).toBe(trust);
+  expect(farm.profiles[0]?.openmosix).toEqual({ adopt, people_first: true });
 });

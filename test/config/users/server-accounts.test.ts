@@ -13,7 +13,7 @@ import { readServerAccounts, withAccounts } from '../../../src/config/users/serv
 import { serverAccounts, withServerAccounts } from '../../../src/config/users/server-accounts.ts';
 import { LiveFarm } from '../../../src/overlays/live.ts';
 
-const head = 'name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\n';
+const head = 'name: lab\nsealed: false\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\n';
 const farm = (text: string) => parseFarm(`${head}${text}`, '/f');
 const people: ServerUsers = { first: 1000, last: 59_999, passwords: false, groups: [], except: [] };
 const hash = '$6$farmfarm$0123456789abcdefghijklmnopqrstuv';

@@ -1,4 +1,5 @@
 // A server with the feature on a virtual clock, and PCs that send it what the initramfs, trial-watch and the agent do.
+
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,6 +16,7 @@ import type { ImageManifest } from '../../../src/image/manifest.ts';
 import { keyOfNode } from '../../../src/overlays/values.ts';
 import { Wiring, type WiringOptions } from '../../../src/server/wiring.ts';
 import { makeImage } from '../../support/made-image.ts';
+import { openUnlessStated } from '../../support/open-farm.ts';
 import { temporaryDirectory } from '../../vfs/fixtures.ts';
 
 export class TrialFarm {
@@ -39,7 +41,7 @@ export class TrialFarm {
       `profiles: { default: { image: ${image} } }`,
       'nodes: { n1: { id: 1, mac: "52:54:00:00:00:01", ip: 10.11.0.10 } }',
     ];
-    writeFileSync(join(this.directory, 'farm.yaml'), `${[...lines, settings].join('\n')}\n`);
+    writeFileSync(join(this.directory, 'farm.yaml'), openUnlessStated(`${[...lines, settings].join('\n')}\n`));
   }
 
   /** Makes a new current version, and returns its full name. */

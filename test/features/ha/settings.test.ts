@@ -5,6 +5,7 @@ import { parseFarm } from '../../../src/config/config.ts';
 import { haSetting } from '../../support/ha-chapter.ts';
 
 const text = `name: lab
+sealed: false
 networks:
   main: { interface: eth1, address: 10.11.0.1/24, range: 10.11.0.20-10.11.0.99, router: 10.11.0.254 }
   far: { via: main, address: 10.12.0.0/24 }

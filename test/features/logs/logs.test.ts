@@ -1,4 +1,5 @@
 // Tests how the nodes' messages are decoded and kept, and which units send them.
+
 import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -12,6 +13,7 @@ import { Recorder } from '../../../src/features/logs/recorder.ts';
 import { templateValues } from '../../../src/overlays/values.ts';
 import { renderOverlay } from '../../../src/templating/render.ts';
 import { readOverlaySources } from '../../../src/templating/sources.ts';
+import { openUnlessStated } from '../../support/open-farm.ts';
 
 const limit = 64 * 1024;
 const ofKernel = (uptime: number, text: string) => ({ uptime, priority: 3, source: 'kernel', text });
@@ -31,7 +33,10 @@ it.each([
   ['node_logs: true', ['journal', 'netconsole']],
   ['node_logs: { limit: 8m }\nsealed: true', ['journal']],
 ])('with %j nodes start %j', (lines, units) => {
-  const farm = parseFarm(`name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\n${lines}`, '/srv');
+  const farm = parseFarm(
+    openUnlessStated(`name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\n${lines}`),
+    '/srv',
+  );
   const files = renderOverlay(readOverlaySources(builtinOverlays), templateValues(farm, Buffer.alloc(32), ''));
   expect(files.flatMap(({ path }) => /wants\/farm-(journal|netconsole)/.exec(path)?.[1] ?? []).sort()).toEqual(units);
 });

@@ -1,4 +1,5 @@
 // When farm doctor offers nfsd as the cure for a busy event loop.
+
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,6 +10,7 @@ import { adviseNfsd } from '../../../src/features/nfsd/advice.ts';
 import type { Machine } from '../../../src/features/nfsd/obstacles.ts';
 import { standbyFile } from '../../../src/features/standby/records.ts';
 import { haSetting } from '../../support/ha-chapter.ts';
+import { openUnlessStated } from '../../support/open-farm.ts';
 import { makeSmallFarm, makeSmallImage } from '../../support/small-farm.ts';
 
 const plain = `name: lab
@@ -28,7 +30,7 @@ beforeEach(() => {
 afterEach(() => rmSync(directory, { recursive: true }));
 
 function advice(line = '', bottleneck: Partial<Bottleneck> = {}, host: Partial<Machine> = {}) {
-  makeSmallFarm(directory, [plain, line]);
+  makeSmallFarm(directory, [openUnlessStated(`${plain}\n${line}`)]);
   const twice = [1, 2].map(() => ({ ...busyHome, ...bottleneck }));
   return adviseNfsd(loadFarm(directory), twice, () => ({ ...machine, ...host }));
 }
@@ -53,7 +55,7 @@ it.each([
   ['users.ann.quota', 'users: { ann: { uid: 1001, quota: 1g } }'],
   ['reserve', 'reserve: 1g'],
 ])('it is not offered with %s', async (key, line) => {
-  expect(await advice(line)).toEqual(refusal(`\`${key}\` exclude each other`));
+  expect(await advice(line)).toEqual(refusal(`\`${key}\`.* exclude each other`));
 });
 
 it('it is not offered with tags, or with a standby', async () => {

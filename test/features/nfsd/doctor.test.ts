@@ -9,6 +9,7 @@ import { planFile, writePlan } from '../../../src/features/nfsd/plan.ts';
 import { makeSmallImage } from '../../support/small-farm.ts';
 
 const plain = `name: lab
+sealed: false
 networks: { main: { interface: eth1, address: 10.11.0.1/24 } }
 profiles: { default: { shared: [/home] } }
 nodes: { n1: { id: 1, mac: "52:54:00:00:01:01", ip: 10.11.0.11 } }`;

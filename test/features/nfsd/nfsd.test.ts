@@ -1,4 +1,5 @@
 // What `nfsd` refuses, what it exports, and how a path changes its server. test/long/nfsd.test.ts has the kernel.
+
 import { once } from 'node:events';
 import {
   existsSync,
@@ -42,6 +43,7 @@ import type { ServerContext } from '../../../src/server/feature-server.ts';
 import { commandNamed } from '../../support/commands.ts';
 import { fakeNode } from '../../support/fake-node.ts';
 import { haSetting } from '../../support/ha-chapter.ts';
+import { openUnlessStated } from '../../support/open-farm.ts';
 import { runCommand } from '../../support/run-command.ts';
 import { makeSmallFarm, makeSmallImage } from '../../support/small-farm.ts';
 
@@ -68,12 +70,12 @@ function served(...lines: readonly string[]) {
   const directory = temporaryDirectory();
   const errors: unknown[] = [];
   const log: Log = (level, _event, fields) => void (level === 'error' && errors.push(fields?.['error']));
-  makeSmallFarm(directory, [plain, ...lines]);
+  makeSmallFarm(directory, [openUnlessStated([plain, ...lines].join('\n'))]);
   makeSmallImage(directory, '0123456789ab', ['home']);
   for (const path of ['home', 'opt']) mkdirSync(join(directory, 'shared', path), { recursive: true });
   const live = new LiveFarm({ directory, builtinOverlays: [], programFiles: [], log, keepsHistory: true });
   const edit = (text: string) => {
-    makeSmallFarm(directory, [text]);
+    makeSmallFarm(directory, [openUnlessStated(text)]);
     return live.reload();
   };
   async function plan(): Promise<Planner> {
@@ -86,10 +88,11 @@ function served(...lines: readonly string[]) {
 }
 
 describe('farm.yaml', () => {
-  const parse = (lines: string, directory = '/srv/lab') => parseFarm(`${plain}\n${lines}\n`, directory);
+  const parse = (lines: string, directory = '/srv/lab') =>
+    parseFarm(openUnlessStated(`${plain}\n${lines}\n`), directory);
 
   it.each([
-    ['nfsd: [/home]\nsealed: true', '`nfsd` and `sealed` exclude each other'],
+    ['nfsd: [/home]\nsealed: true', '`sealed` and `nfsd` exclude each other'],
     [`nfsd: [/home]\n${haSetting}`, '`nfsd` and `ha` exclude each other'],
     ['nfsd: [/home]\nuser_quota: 1g', '`nfsd` and `user_quota` exclude each other'],
     ['nfsd: [/home]\nusers: { ann: { uid: 1001, quota: 1g } }', '`nfsd` and `users.ann.quota` exclude each other'],
@@ -279,7 +282,7 @@ describe('a switch', () => {
     await (await plan()).close();
     const run = temporaryDirectory();
     writeClaim(run, directory, ['/home', '/opt']);
-    const farm = parseFarm(`${plain}\nnfsd: [/opt]`, directory);
+    const farm = parseFarm(openUnlessStated(`${plain}\nnfsd: [/opt]`), directory);
     await expect(takePathsBack(farm, run, silentLog, 0)).rejects.toThrow('nfsd still serves /home');
     expect(pathsOf(readPlan(directory))).toEqual(['/opt']);
     const taken = takePathsBack(parseFarm(plain, directory), run, silentLog);

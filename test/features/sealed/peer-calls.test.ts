@@ -205,6 +205,6 @@ it('a sealed farm exports no checkpoints', () => {
 it.each([{ home_lost: 'restart' }, { discover: true }])('a sealed farm refuses openmosix: %o', (openmosix) => {
   const nodes = { n1: { ...config.nodes['n1'], openmosix } };
   expect(() => parseFarm(JSON.stringify({ ...config, nodes }), '/srv/lab')).toThrow(
-    /`sealed` excludes .* which n1 has/,
+    /`sealed` and .* n1 would need .*`sealed: false`, you declare/,
   );
 });

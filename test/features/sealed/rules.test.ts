@@ -40,7 +40,7 @@ describe('farm doctor', () => {
   };
 
   it('says nothing about an unsealed farm', () => {
-    expect(sealFindings(farmWith(''), fine)).toEqual([]);
+    expect(sealFindings(farmWith('sealed: false'), fine)).toEqual([]);
   });
 
   it('confirms a sealed farm that lacks nothing', () => {

@@ -11,6 +11,7 @@ import { farmStatus, noAgentReports } from '../../../src/nodes/machines/status.t
 import type { ServerContext } from '../../../src/server/feature-server.ts';
 
 const config = `name: lab
+sealed: false
 networks: { main: { interface: eth1, address: 10.11.0.1/24 } }
 batch: { queue: slurm, sleep_after: 30m }
 nodes:

@@ -16,6 +16,7 @@ import { serviceText } from '../../support/server-units.ts';
 function farmWith(batch: string) {
   const text = `name: lab
 ${batch}
+sealed: false
 networks: { main: { interface: eth1, address: 10.11.0.1/24 } }
 users: { ann: { uid: 1000 }, bob: { uid: 1001 } }
 profiles: { default: {}, render: {} }

@@ -33,8 +33,8 @@ it.each([
   ['sssd: true', 'other', 0o600, 'nss, pam', /there is no/],
   ['sssd: true', 'sssd.conf', 0o644, 'nss, pam', /others may read/],
   ['sssd: true', 'sssd.conf', 0o600, 'nss', /does not start the services/],
-  ['sssd: true\nbatch: slurm', 'sssd.conf.hbs', 0o600, 'nss, pam', /is a template/],
-  ['batch: slurm', 'sssd.conf', 0o600, 'nss, pam', /Slurm does not know/],
+  ['sssd: true\nsealed: false\nbatch: slurm', 'sssd.conf.hbs', 0o600, 'nss, pam', /is a template/],
+  ['sealed: false\nbatch: slurm', 'sssd.conf', 0o600, 'nss, pam', /Slurm does not know/],
 ])('with %j and %s of mode %d for %s, doctor says %s', (lines, name, mode, services, message) => {
   const directory = mkdtempSync(join(tmpdir(), 'farm-sssd-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));

@@ -6,10 +6,14 @@ import { parseFarm } from '../../../src/config/config.ts';
 import { templateValues } from '../../../src/overlays/values.ts';
 import { renderOverlay } from '../../../src/templating/render.ts';
 import { readOverlaySources } from '../../../src/templating/sources.ts';
+import { openUnlessStated } from '../../support/open-farm.ts';
 import { serviceText } from '../../support/server-units.ts';
 
 const farmWith = (lines: string) =>
-  parseFarm(`name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\n${lines}\n`, '/srv/lab');
+  parseFarm(
+    openUnlessStated(`name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\n${lines}\n`),
+    '/srv/lab',
+  );
 
 function units(lines: string): readonly string[] {
   const sources = readOverlaySources(builtinOverlays);

@@ -6,6 +6,7 @@ import { socketUnits } from '../../../src/host/systemd/socket-units.ts';
 import { serviceText } from '../../support/server-units.ts';
 
 const text = `name: lab
+sealed: false
 networks:
   main: { interface: eth1, address: 10.11.0.1/24 }
   rack: { interface: eth2, address: 10.12.0.1/24, dhcp: off }

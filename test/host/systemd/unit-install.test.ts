@@ -55,7 +55,10 @@ beforeEach(() => {
   top = realpathSync(mkdtempSync(join(tmpdir(), 'farm-install-')));
   chmodSync(top, 0o755);
   mkdirSync(join(top, 'state'));
-  writeFileSync(join(top, 'farm.yaml'), 'name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\n');
+  writeFileSync(
+    join(top, 'farm.yaml'),
+    'name: lab\nsealed: false\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\n',
+  );
   systemctl = fakeProgram(
     'systemctl',
     "const [said, status] = require('./answers.json')[args.join(' ')] ?? ['', 0]; console.log(said); process.exitCode = status;",

@@ -6,6 +6,7 @@ import { serviceText } from '../../support/server-units.ts';
 
 function unit(user?: string, shared = '', directory = '/srv/lab'): readonly string[] {
   const text = `name: lab
+sealed: false
 networks: { main: { interface: eth1, address: 10.11.0.1/24 } }
 profiles: { default: { ${shared} } }
 `;
@@ -45,7 +46,7 @@ describe('the service', () => {
 
   it("grants access to the server's password hashes only if nodes need passwords or account locks", () => {
     const lines = (wanted: string, user?: string, hasShadowGroup = false): readonly string[] => {
-      const text = `name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\nusers_from_server: ${wanted}\n`;
+      const text = `name: lab\nsealed: false\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\nusers_from_server: ${wanted}\n`;
       return serviceText(parseFarm(text, '/srv/lab'), { program: ['/usr/bin/farm'], user, hasShadowGroup }).split('\n');
     };
     expect(lines('{ uids: 1000-59999, passwords: true }', 'farm')).toContain('SupplementaryGroups=shadow');

@@ -18,7 +18,7 @@ it('is renewed near expiry, for a new address or when corrupt, and kept if renew
   const events = [] as string[];
   const made = async (address: string, days = 0): Promise<string> => {
     const farm = parseFarm(
-      `name: lab\ntls: {}\nnetworks: { main: { interface: eth1, address: ${address}/24 } }\n`,
+      `name: lab\ntls: {}\nsealed: false\nnetworks: { main: { interface: eth1, address: ${address}/24 } }\n`,
       directory,
     );
     await ensureSelfSignedCertificate(farm, Date.now() + days * day, (_level, event) => events.push(event));

@@ -53,7 +53,7 @@ function present(file: string): void {
 const absentImage = (): string => `127.0.0.1:${(registry.address() as AddressInfo).port}/absent:1`;
 
 beforeAll(async () => {
-  execFileSync(command, ['init', directory, '--interface', 'eth1', '--address', '10.11.0.1/24']);
+  execFileSync(command, ['init', directory, '--no-sealed', '--interface', 'eth1', '--address', '10.11.0.1/24']);
   await makeImage(join(directory, 'images'), { name: 'debian-13', files: { 'etc/issue': 'farm\n' } });
   writeFileSync(join(directory, 'server.key'), serverKey);
   execFileSync('sh', ['-ec', issueCertificate], { cwd: directory, stdio: 'pipe' });

@@ -8,12 +8,12 @@ const defaultRoute = 'ip route add default via 192.168.1.1';
 const leased = `ip address change 192.168.1.2/24 dev eth0 valid_lft 600 preferred_lft 600; ${defaultRoute}`;
 const quickRouter = 'router $POOL --no-ping';
 
-it.concurrent('offers proxy DHCP beside a router that pings first, and then the seal and the service', async () => {
+it.concurrent('offers proxy DHCP beside a router that pings first, and then the service', async () => {
   const screen = await besideRouter(`router $POOL; ${leased}; terminal farm init; cat farm.yaml`, 'y', 'n', 'y', 'n');
   expect(screen).toMatch(/^The DHCP server 192\.168\.1\.1 .*\nLeave the addresses/m);
   expect(screen).toContain(question);
   expect(screen).toContain('192.168.1.2 on eth0 is a DHCP lease');
-  expect(screen).toMatch(/not sealed.*`sealed: true`/);
+  expect(screen).toMatch(/^The farm is sealed/m);
   expect(screen).toContain(started);
   expect(screen).toContain('\n    dhcp: proxy\n');
   expect(screen).not.toContain('internet');

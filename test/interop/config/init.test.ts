@@ -85,24 +85,24 @@ it('offers the internet through the interface with the default route', async () 
   expect(screen).toContain('\n    internet: true\n');
 });
 
-it('recommends the seal', async () => {
-  const { screen } = await init(
-    '',
-    '; grep -e sealed: -e trusted_nodes: /srv/room/farm.yaml',
-    'n\r',
-    'y\r',
-    'n\r',
-    'n\r',
-  );
-  expect(screen).toContain('Recommended for classrooms.');
-  expect(screen).toContain('\nsealed: true\n# trusted_nodes: ');
-  expect(screen).toContain('programs migrate by themselves only to the trusted_nodes');
+const chosen = "; grep -o -e '^sealed: .*' -e '{ adopt: [a-z]*' /srv/room/farm.yaml";
+
+it.each([
+  ['Enter at each question', '', ['\r', '\r', '\r', '\r'], 'true', 'off'],
+  ['a yes to the locked rack', '', ['\r', 'y\r', '\r', '\r', '\r'], 'false', 'off'],
+  ['a second yes', '', ['\r', 'y\r', 'y\r', '\r', '\r'], 'false', 'users'],
+  ['--sealed, which answers its question', '--sealed', ['\r', '\r', '\r'], 'true', 'off'],
+  ['--no-sealed and a yes', '--no-sealed', ['\r', 'y\r', '\r', '\r'], 'false', 'users'],
+  ['a script without options', '</dev/null', [], 'true', 'off'],
+  ['a script with both options', '--no-sealed --migrate </dev/null', [], 'false', 'users'],
+])('chooses the seal and migration by %s', async (_, options, answers, sealed, adopt) => {
+  const { screen } = await init('', `${options}${chosen}`, ...answers);
+  expect(screen).toContain(`\nsealed: ${sealed}\n{ adopt: ${adopt}\n`);
 });
 
-it('promises a sealed classroom no more than mosrun', async () => {
-  const { screen } = await init('', '--image classroom --sealed </dev/null');
-  expect(screen).toContain('\n  adopt off: programs stay on their PC');
-  expect(screen).toContain('In a sealed farm, mosrun jobs migrate by themselves only to the trusted_nodes');
+it('says that programs need trusted nodes in a sealed farm', async () => {
+  const { screen } = await init('', '--migrate </dev/null');
+  expect(screen).toContain('programs migrate by themselves only to the trusted_nodes');
 });
 
 it('avoids the network of another interface', async () => {
@@ -172,17 +172,27 @@ it.each([
 
 const lacking = 'mount --bind /dev/null /usr/bin/ssh; mount --bind /dev/null /usr/sbin/nft';
 
-it('installs the missing packages, also for the internet, and only then offers the image', async () => {
-  const { screen } = await init(lacking, '', 'y\r', '\r', 'y\r', '\r', '\r');
-  expect(screen).toContain('Install the missing packages openssh-client, nftables? [y/N]');
-  expect(screen).toMatch(/^apt-get got: install .* openssh-client nftables$/m);
-  expect(screen).toContain('Build the image debian-13, which takes some minutes? [y/N]');
-  expect(screen).not.toContain('  apt-get install');
+const served = `${lacking}; mount -t tmpfs none /etc/systemd/system; ip address add 10.11.0.1/24 dev eth1; export SYSTEM=running`;
+
+it.each([
+  ['a yes to the server', '', ['\r', '\r', 'y\r', '\r']],
+  ['--yes', '--yes', []],
+])('installs the packages that the server lacks after %s', async (_, options, answers) => {
+  const { screen } = await init(served, options, ...answers);
+  expect(screen).toMatch(/installs the missing packages nftables\.\n.*^apt-get got: install .* nftables$/ms);
+  expect(screen).toContain('started, now and at every boot');
+});
+
+it('starts no server if its packages cannot be installed', async () => {
+  const { screen, after } = await init(`${served}; export APT_STATUS=100`, '--yes');
+  expect(screen).toContain('  apt-get install nftables && farm unit --install\n');
+  expect(screen).not.toContain('started, now and at every boot');
+  expect(after).toMatch(/^status 2;/);
 });
 
 it.each([
-  ['the answer is no', '', ['\r', '\r', '\r', '\r'], '', 0],
-  ['apt-get fails', '', ['\r', '\r', 'y\r', '\r'], 'apt-get ended with 100', 2],
+  ['the answer is no', '', ['\r', '\r', '\r', '\r'], 'missing packages openssh-client.\nBuild the image', 0],
+  ['apt-get fails', '', ['\r', '\r', '\r', 'y\r'], 'apt-get ended with 100', 2],
   ['there is no terminal', '</dev/null', [], 'next: farm image build, ', 0],
 ])('names the missing packages if %s', async (_, options, answers, words, status) => {
   const { screen, after } = await init(`${lacking}; export APT_STATUS=100`, options, ...answers);

@@ -12,7 +12,7 @@ let top = '';
 
 beforeEach(() => {
   top = temporaryDirectory();
-  initFarm(join(top, 'lab'), { interface: 'eth1', address: '10.11.0.1/24' }, []);
+  initFarm(join(top, 'lab'), { interface: 'eth1', address: '10.11.0.1/24', switches: { sealed: false } }, []);
 });
 
 function run(script: string, listed?: string): string {
@@ -72,6 +72,7 @@ async function addSchool(): Promise<void> {
   writeFileSync(
     join(top, 'lab/farm.yaml'),
     `name: lab
+sealed: false
 networks: { main: { interface: eth1, address: 10.11.0.1/24 } }
 profiles: { default: { image: debian-13, shared: [/home] } }
 nodes: { n1: { id: 1, mac: "52:54:00:12:34:56", ip: 10.11.0.10 } }

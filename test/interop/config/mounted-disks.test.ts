@@ -42,7 +42,7 @@ describe('a mounted disk', needs('root'), () => {
   });
 
   test('of a shared path is a finding of doctor once XFS has shut down', () => {
-    const networks = 'networks: { main: { interface: eth1, address: 10.11.0.1/24 } }';
+    const networks = 'sealed: false\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }';
     const farm = parseFarm(`name: lab\n${networks}\nprofiles: { default: { shared: [/home, /opt] } }\n`, base);
     mkdirSync(join(base, 'shared'));
     symlinkSync(disk, join(base, 'shared/home'));

@@ -16,7 +16,10 @@ const sh = (script: string): void => void execFileSync('ip', [...inSpace, 'sh', 
 
 function configure(networks = '', rest = ''): void {
   const main = 'main: { interface: eth1, address: 10.11.0.1/24, router: 10.11.0.254 }';
-  writeFileSync(join(directory, 'farm.yaml'), `name: lab\nnetworks:\n  ${main}\n  ${networks}\n${rest}\n`);
+  writeFileSync(
+    join(directory, 'farm.yaml'),
+    `name: lab\nsealed: false\nnetworks:\n  ${main}\n  ${networks}\n${rest}\n`,
+  );
 }
 
 function farm(...words: readonly string[]) {
@@ -39,7 +42,7 @@ beforeAll(async () => {
       ip link set "peer$n" up
       ip address add "10.1$n.0.1/24" dev "eth$n"
     done`);
-  sh(`${command} init ${directory} --name lab --interface eth1 --address 10.11.0.1/24 2>&1`);
+  sh(`${command} init ${directory} --no-sealed --name lab --interface eth1 --address 10.11.0.1/24 2>&1`);
   await makeImage(join(directory, 'images'), { name: 'debian-13', files: { 'etc/issue': 'farm\n' } });
 });
 afterAll(() => {

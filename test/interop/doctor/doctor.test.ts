@@ -24,7 +24,17 @@ beforeAll(() => {
     [there, 'eth0'],
   ] as const)
     ip('-n', space, 'link', 'set', nic, 'up');
-  execFileSync(command, ['init', directory, '--name', 'lab', '--interface', 'eth1', '--address', '10.11.0.1/24']);
+  execFileSync(command, [
+    'init',
+    directory,
+    '--no-sealed',
+    '--name',
+    'lab',
+    '--interface',
+    'eth1',
+    '--address',
+    '10.11.0.1/24',
+  ]);
 });
 afterAll(() => {
   for (const space of [here, there]) spawnSync('ip', ['netns', 'delete', space]);

@@ -10,7 +10,7 @@ const lab = new FirewalledFarm();
 const page = readFileSync(new URL('../../../docs/server/network.md', import.meta.url), 'utf8');
 const documented = page.match(/^ {4}iifname .*/gm)?.join('\n');
 const unsealed = parseFarm(
-  'name: lab\nswap: { server: 64m }\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24, internet: true } }',
+  'name: lab\nswap: { server: 64m }\nsealed: false\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24, internet: true } }',
   '/srv',
 );
 

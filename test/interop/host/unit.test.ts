@@ -23,7 +23,17 @@ function isOpenToAll(path: string): boolean {
 }
 
 beforeAll(() => {
-  execFileSync(command, ['init', directory, '--name', 'lab', '--interface', 'eth1', '--address', '10.11.0.1/24']);
+  execFileSync(command, [
+    'init',
+    directory,
+    '--no-sealed',
+    '--name',
+    'lab',
+    '--interface',
+    'eth1',
+    '--address',
+    '10.11.0.1/24',
+  ]);
   makeSpaces([space]);
   ip('-n', space, 'link', 'add', 'eth1', 'type', 'veth', 'peer', 'name', 'eth2');
   ip('-n', space, 'addr', 'add', '10.11.0.1/24', 'dev', 'eth1');

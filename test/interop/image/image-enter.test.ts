@@ -92,6 +92,7 @@ beforeAll(async () => {
   execFileSync(process.execPath, [
     command,
     'init',
+    '--no-sealed',
     farm,
     '--name',
     'tiny',

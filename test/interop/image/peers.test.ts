@@ -36,9 +36,9 @@ beforeAll(async () => {
     ip('-n', pc(number), 'address', 'add', `10.11.0.1${number}/24`, 'dev', 'eth0');
     ip('-n', pc(number), 'link', 'set', 'eth0', 'up');
   }
-  initFarm(directory, { interface: 'br0', address: '10.11.0.1/24' }, []);
+  initFarm(directory, { interface: 'br0', address: '10.11.0.1/24', switches: { sealed: false } }, []);
   const nodes = numbers.map((n) => `  n${n}: { id: ${n}, mac: "52:54:00:00:00:0${n}", ip: 10.11.0.1${n} }\n`);
-  const network = 'networks:\n  main: { interface: br0, address: 10.11.0.1/24 }';
+  const network = 'sealed: false\nnetworks:\n  main: { interface: br0, address: 10.11.0.1/24 }';
   writeFileSync(join(directory, 'farm.yaml'), `name: lab\n${network}\nnodes:\n${nodes.join('')}`);
   const args = ['netns', 'exec', server, process.execPath, command, '-C', directory, 'serve', '--only', 'http'];
   serve = spawn('ip', args, { stdio: 'ignore' });

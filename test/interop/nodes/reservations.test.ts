@@ -17,7 +17,7 @@ import {
 } from '../protocols/dhcp/dhcp-wires.ts';
 
 const command = fileURLToPath(new URL('../../../bin/farm', import.meta.url));
-const networks = 'name: lab\nnetworks:\n  main: { interface: sa, address: 10.77.1.1/24 }\n';
+const networks = 'name: lab\nsealed: false\nnetworks:\n  main: { interface: sa, address: 10.77.1.1/24 }\n';
 const nodes = `nodes:
   ada: { id: 1, mac: "52:54:00:77:00:01", ip: 10.77.1.11 }
   dock: { id: 2, mac: ["52:54:00:77:00:02", "52:54:00:77:00:12"], client_id: "text:dock", ip: 10.77.1.12 }

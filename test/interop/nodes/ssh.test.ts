@@ -69,7 +69,7 @@ beforeAll(async () => {
   ip('-n', space, 'link', 'set', 'lo', 'up');
   for (const last of [10, 11, 12, 13]) ip('-n', space, 'addr', 'add', `10.11.0.${last}/32`, 'dev', 'lo');
   for (const name of ['bin', 'scratch']) mkdirSync(at(name));
-  execFileSync(command, ['init', directory, '--interface', 'eth1', '--address', '10.11.0.1/24']);
+  execFileSync(command, ['init', directory, '--no-sealed', '--interface', 'eth1', '--address', '10.11.0.1/24']);
   farm('add-node', ...[1, 2, 3, 4].map((id) => `52:54:00:00:00:0${id}`));
   await makeImage(join(directory, 'images'), { name: 'debian-13', files: { 'etc/hostname': 'x' } });
   execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', at('id')]);

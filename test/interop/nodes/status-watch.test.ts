@@ -15,7 +15,17 @@ const directory = mkdtempSync(join(tmpdir(), 'farm-watch-'));
 const addNode = (mac: string) => execFileSync(command, ['-C', directory, 'add-node', mac]);
 
 beforeAll(() => {
-  execFileSync(command, ['init', directory, '--name', 'lab', '--interface', 'eth1', '--address', '10.11.0.1/24']);
+  execFileSync(command, [
+    'init',
+    directory,
+    '--no-sealed',
+    '--name',
+    'lab',
+    '--interface',
+    'eth1',
+    '--address',
+    '10.11.0.1/24',
+  ]);
   addNode('52:54:00:00:00:01');
 });
 afterAll(() => rmSync(directory, { recursive: true }));

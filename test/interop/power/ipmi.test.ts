@@ -45,7 +45,17 @@ const serialPort = /* js */ `net
 
 beforeAll(async () => {
   makeSpaces([space]);
-  execFileSync(command, ['init', directory, '--name', 'lab', '--interface', 'eth1', '--address', '10.11.0.1/24']);
+  execFileSync(command, [
+    'init',
+    directory,
+    '--no-sealed',
+    '--name',
+    'lab',
+    '--interface',
+    'eth1',
+    '--address',
+    '10.11.0.1/24',
+  ]);
   execFileSync(command, ['-C', directory, 'add-node', '52:54:00:12:34:56']);
   write('bmc', 'geheim\n');
   write('wrong', 'falsch\n');

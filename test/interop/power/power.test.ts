@@ -21,7 +21,17 @@ beforeAll(() => {
   ip('-n', here, 'addr', 'add', '10.11.0.1/24', 'dev', 'eth1');
   ip('-n', here, 'link', 'set', 'eth1', 'up');
   ip('-n', there, 'link', 'set', 'eth0', 'up');
-  execFileSync(command, ['init', directory, '--name', 'lab', '--interface', 'eth1', '--address', '10.11.0.1/24']);
+  execFileSync(command, [
+    'init',
+    directory,
+    '--no-sealed',
+    '--name',
+    'lab',
+    '--interface',
+    'eth1',
+    '--address',
+    '10.11.0.1/24',
+  ]);
   execFileSync(command, ['-C', directory, 'add-node', '52:54:00:12:34:56', '52:54:00:12:34:57']);
   writeFileSync(join(directory, 'bmc'), 'geheim\n', { mode: 0o600 });
   const config = join(directory, 'farm.yaml');

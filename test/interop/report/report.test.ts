@@ -38,6 +38,7 @@ users:
   storm: { uid: 1002, full_name: Storm Driver, school_id: S998877 }
 groups:
   class-7zebra: { gid: 70000, class: 7zebra }
+sealed: false
 networks:
   main: { interface: eth1, address: 10.11.0.1/24 }
 profiles:
@@ -125,7 +126,7 @@ beforeAll(async () => {
   for (const last of [11, 12, 13]) ip('-n', pc, 'addr', 'add', `10.11.0.${last}/32`, 'dev', 'eth0');
   ip('-n', pc, 'route', 'add', '10.11.0.0/24', 'dev', 'eth0');
   mkdirSync(directory, { recursive: true });
-  const init = ['init', directory, '--name', 'lab', '--interface', 'eth1', '--address', '10.11.0.1/24'];
+  const init = ['init', directory, '--no-sealed', '--name', 'lab', '--interface', 'eth1', '--address', '10.11.0.1/24'];
   execFileSync('ip', ['netns', 'exec', server, command, ...init], { stdio: 'pipe' });
   writeFileSync(configPath, config);
   mkdirSync(join(directory, 'shared', 'home', 'formerfred'), { recursive: true });

@@ -187,7 +187,7 @@ describe.skipIf(lacking !== undefined)(`shared paths${lacking === undefined ? ''
       '--range',
       '10.11.0.11-10.11.0.50',
     ];
-    execFileSync(process.execPath, [command, 'init', directory, ...how]);
+    execFileSync(process.execPath, [command, 'init', directory, '--no-sealed', ...how]);
     smallImage(join(directory, 'images'));
     configure({ n1: 'default', n2: 'default', n3: 'reader' });
     makeSpaces(Object.values(spaces));

@@ -144,6 +144,7 @@ describe.skipIf(lacking !== undefined)(`the NFS processes${lacking === undefined
     const lines = [
       'name: lab',
       'nfs: { processes: 2 }',
+      'sealed: false',
       'networks:',
       '  main: { interface: lo, address: 10.11.0.1/24 }',
       'nodes:',

@@ -31,7 +31,17 @@ beforeAll(async () => {
   makeSpaces([space]);
   ip('-n', space, 'link', 'add', 'eth1', 'up', 'type', 'bridge');
   for (const address of [server, node, stranger]) ip('-n', space, 'address', 'add', `${address}/24`, 'dev', 'eth1');
-  execFileSync(command, ['init', directory, '--name', 'lab', '--interface', 'eth1', '--address', `${server}/24`]);
+  execFileSync(command, [
+    'init',
+    directory,
+    '--no-sealed',
+    '--name',
+    'lab',
+    '--interface',
+    'eth1',
+    '--address',
+    `${server}/24`,
+  ]);
   farm(directory, 'add-node', '52:54:00:12:34:56');
   appendFileSync(join(directory, 'farm.yaml'), 'node_logs: true\nsssd: true\nusers: { ann: { uid: 2001 } }\n');
   const child = spawn('ip', ['netns', 'exec', space, command, '-C', directory, 'serve', '--only', 'http']);

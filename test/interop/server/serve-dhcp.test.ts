@@ -112,6 +112,7 @@ function newFarm(main: readonly string[], rest = 'nodes: {}'): string {
   const args = [
     'init',
     directory,
+    '--no-sealed',
     '--name',
     'lab',
     '--interface',

@@ -135,6 +135,7 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
     execFileSync(process.execPath, [
       command,
       'init',
+      '--no-sealed',
       join(directory),
       '--name',
       'lab',
@@ -379,6 +380,7 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
     execFileSync(process.execPath, [
       command,
       'init',
+      '--no-sealed',
       other,
       '--name',
       'other',
@@ -401,6 +403,7 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
     execFileSync(process.execPath, [
       command,
       'init',
+      '--no-sealed',
       other,
       '--name',
       'other',

@@ -49,6 +49,7 @@ export class MountingFarm {
     this.bootPath = `/debian-13/${version}`;
     makeSmallFarm(this.directory, [
       'name: lab',
+      'sealed: false',
       'networks: { main: { interface: lo, address: 10.11.0.1/24 } }',
       'profiles: { default: { root_access: { privileged: false }, shared: [{ path: /home, squash: none, privileged: false }] } }',
       `nodes: { n1: { id: 1, mac: "52:54:00:00:01:01", ip: 10.11.0.11${ofNode} } }`,

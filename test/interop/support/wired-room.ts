@@ -52,7 +52,7 @@ export class WiredRoom {
     }
     writeFileSync(join(this.top, 'lease'), leaseScript, { mode: 0o755 });
     writeFileSync(join(this.top, 'resolv.conf'), 'nameserver 198.51.100.53\n');
-    const init = ['init', this.directory, '--interface', 'br0', '--address', '10.11.0.1/24'];
+    const init = ['init', this.directory, '--no-sealed', '--interface', 'br0', '--address', '10.11.0.1/24'];
     execFileSync(process.execPath, [command, ...init]);
     const nodes = (['n1', 'n2'] as const).map(
       (pc, index) => `  ${pc}: { id: ${index + 1}, mac: "${macs[pc]}", ip: ${addresses[pc]} }\n`,

@@ -19,7 +19,17 @@ const hash = execFileSync('openssl', ['passwd', '-6', '-salt', 'farmfarm', 'corr
 const key = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAILCojYQ1Q7Q/NsHpIgSQdie6qdYoC34T0AWi2AHODrWM';
 
 beforeAll(() => {
-  execFileSync(command, ['init', directory, '--name', 'lab', '--interface', 'eth1', '--address', '10.11.0.1/24']);
+  execFileSync(command, [
+    'init',
+    directory,
+    '--no-sealed',
+    '--name',
+    'lab',
+    '--interface',
+    'eth1',
+    '--address',
+    '10.11.0.1/24',
+  ]);
   const file = join(directory, 'farm.yaml');
   const accounts = `users:
   zannx: { uid: 31001, full_name: Ann Example, groups: [zstudents, video], password: '${hash}' }

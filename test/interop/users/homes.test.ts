@@ -41,7 +41,17 @@ beforeAll(() => {
 });
 beforeEach(() => {
   directory = mkdtempSync(join(top, 'farm-'));
-  execFileSync(command, ['init', directory, '--name', 'lab', '--interface', 'eth1', '--address', '10.11.0.1/24']);
+  execFileSync(command, [
+    'init',
+    directory,
+    '--no-sealed',
+    '--name',
+    'lab',
+    '--interface',
+    'eth1',
+    '--address',
+    '10.11.0.1/24',
+  ]);
 });
 afterEach(stop);
 afterAll(() => {
@@ -50,7 +60,7 @@ afterAll(() => {
 });
 
 function configure(users: string, shared = '[/home]'): void {
-  const text = `name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\nprofiles: { default: { shared: ${shared} } }\nusers: { ${users} }\n`;
+  const text = `name: lab\nsealed: false\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\nprofiles: { default: { shared: ${shared} } }\nusers: { ${users} }\n`;
   writeFileSync(join(directory, 'next.yaml'), text);
   renameSync(join(directory, 'next.yaml'), join(directory, 'farm.yaml'));
 }

@@ -16,6 +16,7 @@ beforeAll(
     void execFileSync(command, [
       'init',
       directory,
+      '--no-sealed',
       '--name',
       'lab',
       '--interface',

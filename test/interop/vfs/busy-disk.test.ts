@@ -25,6 +25,7 @@ const poolThreads = 200;
 const farmYaml = [
   'name: lab',
   'nfs: { processes: 2 }',
+  'sealed: false',
   'networks: { main: { interface: lo, address: 10.11.0.1/24 } }',
   'profiles: { default: { root_access: { privileged: false }, shared: [{ path: /home, squash: none, privileged: false }] } }',
   'nodes:',

@@ -13,7 +13,7 @@ const directory = join(scratch, 'lab');
 afterAll(() => rmSync(scratch, { recursive: true }));
 beforeAll(() => {
   chmodSync(scratch, 0o755);
-  execFileSync(command, ['init', directory, '--interface', 'eth1', '--address', '10.11.0.1/24']);
+  execFileSync(command, ['init', directory, '--no-sealed', '--interface', 'eth1', '--address', '10.11.0.1/24']);
   execFileSync(command, ['-C', directory, 'add-node', '52:54:00:00:00:01', '52:54:00:00:00:02']);
   mkdirSync(join(directory, 'state/private/n1'), { recursive: true });
 });

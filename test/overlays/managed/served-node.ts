@@ -98,6 +98,7 @@ export class ServedNode {
     this.onServer(
       'farm.yaml',
       `name: lab
+sealed: false
 networks: { main: { interface: eth1, address: 10.11.0.1/24 } }
 ssh_keys: ${JSON.stringify(keyLines ?? keys.map(publicKey))}
 profiles: { default: { image: test, ${profile} } }

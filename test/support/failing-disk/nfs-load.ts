@@ -57,6 +57,7 @@ export async function makeNfsFarm(farm: string, places: readonly Place[], isAsyn
   );
   makeSmallFarm(farm, [
     ...['name: lab', 'reserve: 0', 'nfs: { processes: 1 }'],
+    'sealed: false',
     `networks: { main: { interface: lo, address: ${serverAddress}/24 } }`,
     `profiles: { default: { root_access: { privileged: false }, shared: [${shared.join(', ')}] } }`,
     'nodes:',

@@ -117,6 +117,7 @@ function makeFarm(directory: string): void {
       'name: lab',
       'nfs: { processes: 2 }',
       `backup: { to: ${join(top, 'backups')} }`,
+      'sealed: false',
       'networks:',
       '  main: { interface: eth0, address: 10.11.0.1/24 }',
     ],

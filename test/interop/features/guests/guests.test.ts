@@ -26,6 +26,7 @@ const addresses = {
 const ports = [22, 53, 80, 2049, 8080];
 
 const config = `name: lab
+sealed: false
 networks:
   main: { interface: eth1, address: 192.0.2.1/24 }
   annex: { via: main, address: 203.0.113.0/24, router: 203.0.113.1 }

@@ -47,6 +47,7 @@ function configure(quotas: Partial<Record<Login, string>> = {}, reserve = '0'): 
   const lines = [
     'name: lab',
     `reserve: ${reserve}`,
+    'sealed: false',
     'networks: { main: { interface: eth1, address: 10.11.0.1/24 } }',
     'profiles: { default: { shared: [/home] } }',
     'nodes: { n1: { id: 1, mac: "52:54:00:12:00:01", ip: 10.11.0.11 } }',

@@ -40,9 +40,13 @@ beforeAll(() => {
 });
 beforeEach(async () => {
   directory = mkdtempSync(join(top, 'farm-'));
-  execFileSync('farm', ['init', directory, '--name', 'lab', '--interface', 'eth1', '--address', '10.11.0.1/24'], {
-    env,
-  });
+  execFileSync(
+    'farm',
+    ['init', directory, '--no-sealed', '--name', 'lab', '--interface', 'eth1', '--address', '10.11.0.1/24'],
+    {
+      env,
+    },
+  );
   await makeImage(join(directory, 'images'), { name: 'debian-13', files: { 'etc/skel/.profile': '' } });
 });
 afterEach(async () => {

@@ -83,6 +83,13 @@ describe('turning the seal on', () => {
     expect(await read(n1.nfs(serverAddress), '/', 'etc/fstab')).toContain(`${serverAddress}:/home`);
   });
 
+  it.each(['SIGTERM', 'SIGKILL'] as const)('goes on waiting after %s and a restart', async (signal) => {
+    await lab.stop(signal);
+    await lab.serve();
+    expect(await read(n1.nfs(serverAddress), '/', 'etc/fstab')).toContain(`${serverAddress}:/home`);
+    expect(await lab.farm('status')).toContain('it waits for n1;');
+  });
+
   it('takes effect when that node boots again', async () => {
     await n1.askForAddress(bootRom);
     await lab.heard('sealed.changed');

@@ -38,6 +38,7 @@ function documented(end: string): string {
 
 const config = `name: lab
 nfs: { processes: 1 }
+sealed: false
 networks:
   main: { interface: eth1, address: 10.11.0.1/24 } # the classroom
 profiles:
@@ -280,7 +281,7 @@ describe.skipIf(!isRoot)('a second server', { timeout: 240_000 }, () => {
     await serving.ended;
     network.cutPower('n1');
     plugInNode('n2', 2);
-    two.put('farm.yaml', `sealed: true\n${readFileSync(two.at('farm.yaml'))}`);
+    two.put('farm.yaml', readFileSync(two.at('farm.yaml'), 'utf8').replace('sealed: false', 'sealed: true'));
     serving = two.startUnit('farm.service');
     await serving.prints('serve.ready');
     await serving.prints('standby.answering');

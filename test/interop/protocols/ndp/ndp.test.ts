@@ -211,7 +211,17 @@ describe('farm serve', () => {
     const farm = (...args: string[]) =>
       execFileSync(process.execPath, [command, '-C', directory, ...args], { stdio: 'pipe' });
     ip('-n', space.server, 'address', 'add', '10.11.0.1/24', 'dev', 'sa');
-    farm('init', directory, '--interface', 'sa', '--address', '10.11.0.1/24', '--range', '10.11.0.11-10.11.0.99');
+    farm(
+      'init',
+      directory,
+      '--no-sealed',
+      '--interface',
+      'sa',
+      '--address',
+      '10.11.0.1/24',
+      '--range',
+      '10.11.0.11-10.11.0.99',
+    );
     farm('add-node', macs.client);
     const args = [
       'netns',

@@ -1,0 +1,23 @@
+// Format 1 has state/trust. Up to 0.6.0, a server that started applied `sealed` from farm.yaml at once. That key may have
+// been changed for the upgrade, so only the state tells how the running nodes have booted.
+import { statSync } from 'node:fs';
+import { join } from 'node:path';
+import { stateDirectory } from '../config/directory.ts';
+import { hasServed, recordTrust, trustInForce } from '../config/trust-in-force.ts';
+import { readObserved } from '../nodes/machines/boot-state-store.ts';
+
+/** The most by which a step of the clock may date a sealed boot after the record of its tunnel. */
+const clockSlackMs = 600_000;
+
+export function recordTrustInForce(directory: string): void {
+  if (!hasServed(directory) || trustInForce(directory) !== undefined) return;
+  recordTrust(directory, wasSealed(directory) ? 'sealed' : 'open');
+}
+
+/** A server creates state/tunnels when it seals the farm, and writes to it at each sealed boot. */
+function wasSealed(directory: string): boolean {
+  const tunnels = statSync(join(stateDirectory(directory), 'tunnels'), { throwIfNoEntry: false });
+  if (tunnels === undefined) return false;
+  const withRoots = readObserved(directory).machines.filter(({ reached }) => reached.root !== undefined);
+  return withRoots.every(({ bootedAt = 0 }) => bootedAt < tunnels.mtimeMs + clockSlackMs);
+}

@@ -1,0 +1,15 @@
+// Brings a farm directory to the current stored format.
+import { recordFormat, storedFormat } from '../config/format.ts';
+import { recordTrustInForce } from './1-trust-in-force.ts';
+
+/** The step at index N turns format N into N + 1. */
+export const steps: readonly ((directory: string) => void)[] = [recordTrustInForce];
+
+/** No server may be running in `directory`, except the caller. Throws `format.unknown`. */
+export function migrate(directory: string): void {
+  const stored = storedFormat(directory);
+  for (const [from, step] of steps.entries().drop(stored)) {
+    step(directory);
+    recordFormat(directory, from + 1);
+  }
+}
