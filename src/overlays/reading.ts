@@ -2,6 +2,7 @@
 
 import { loadFarm } from '../config/config.ts';
 import { followEdits } from '../config/edit/history/follow-edits.ts';
+import type { Heir } from '../config/edit/history/heirs.ts';
 import { subordinateRanges } from '../config/edit/history/subordinate-ranges.ts';
 import type { Farm } from '../config/farm.ts';
 import { readServerAccounts } from '../config/users/server-account-files.ts';
@@ -28,6 +29,7 @@ export interface FarmReadRequest {
 
 export interface FarmReading extends FarmOverlay {
   readonly farm: Farm;
+  readonly heirs: readonly Heir[];
   readonly trustInFile: string;
   readonly accountWarnings: readonly string[];
   readonly historyWarnings: readonly string[];
@@ -38,10 +40,11 @@ export interface FarmReading extends FarmOverlay {
 /** Throws `FarmError` for anything but overlay file errors. */
 export function readFarm(request: FarmReadRequest): FarmReading {
   const { directory, builtinOverlays, accounts, key, trust, before, keepsHistory = false } = request;
-  const { farm: loaded, warnings: historyWarnings } = followEdits(loadFarm(directory), keepsHistory);
+  const loaded = loadFarm(directory);
   const written = { ...loaded, trust: trust ?? loaded.trust };
   const found = readServerAccounts(written, accounts);
-  const farm = found === undefined ? written : withServerAccounts(written, found);
+  const merged = found === undefined ? written : withServerAccounts(written, found);
+  const { farm, heirs, warnings: historyWarnings } = followEdits(merged, keepsHistory);
   const { warnings: rangeWarnings } = subordinateRanges(farm, keepsHistory);
   const keys = hostKeys(directory, key);
   const overlay = renderFarmOverlay({ farm, directory, builtinOverlays, key, hostKey: keys.of, before });
@@ -55,6 +58,7 @@ export function readFarm(request: FarmReadRequest): FarmReading {
     faults,
     warnings: [...overlay.warnings, ...(keepsHistory ? rememberGivenLines(directory, overlay.files) : [])],
     farm,
+    heirs,
     trustInFile: loaded.trust,
     accountWarnings: found?.warnings ?? [],
     historyWarnings: [...historyWarnings, ...rangeWarnings],

@@ -4,6 +4,7 @@ import { ChunkCache } from '../boot/http/chunk-cache.ts';
 import { SendScheduler } from '../boot/http/send-scheduler.ts';
 import { isLoaderFile } from '../boot/loader-choice.ts';
 import type { Obstacle } from '../config/disks/obstacle.ts';
+import { heirObstacle } from '../config/edit/history/heirs.ts';
 import { withNextImages } from '../nodes/images/outdated-nodes.ts';
 import { FirmwareBoots } from '../nodes/machines/firmware-boots.ts';
 import type { FarmStatus } from '../nodes/machines/status.ts';
@@ -84,6 +85,7 @@ export class Wiring {
     this.nodeServices = nodeServices;
     const obstacles = (): readonly Obstacle[] => [
       ...stateObstacles(),
+      ...live.heirs.map(heirObstacle),
       ...nodeServices.obstacles,
       ...this.features.flatMap((feature) => feature.obstacles?.() ?? []),
     ];

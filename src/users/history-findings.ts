@@ -6,15 +6,18 @@ import { configFile } from '../config/directory.ts';
 import { erasingError, readErasures } from '../config/edit/history/erasures.ts';
 import { exposesHashes } from '../config/edit/history/exposed-hashes.ts';
 import { GivenIds } from '../config/edit/history/given-ids.ts';
+import { heirObstacle } from '../config/edit/history/heirs.ts';
 import { PasswordHistory } from '../config/edit/history/password-history.ts';
 import type { Farm } from '../config/farm.ts';
+import { withAccounts } from '../config/users/server-account-files.ts';
 import type { Finding } from '../doctor/finding.ts';
 
 const warning = (message: string, hint: string): Finding => ({ check: 'accounts', state: 'warn', message, hint });
 
 export function historyFindings(farm: Farm): readonly Finding[] {
   // Only its owner can read the history, which a farm without users need not have.
-  if (farm.users.length === 0) return checkHistory(() => unlessError(['EACCES'], () => erasureFindings(farm)) ?? []);
+  if (farm.users.length === 0 && farm.usersFromServer === undefined)
+    return checkHistory(() => unlessError(['EACCES'], () => erasureFindings(farm)) ?? []);
   const exposed = warning(
     'everybody on this server can read the hashes of the passwords',
     `give the file to the user who runs farm serve, and run: chmod o-r ${shellWord(join(farm.directory, configFile))}`,
@@ -45,11 +48,10 @@ function erasureFindings({ directory }: Farm): readonly Finding[] {
 function recordFindings(farm: Farm): readonly Finding[] {
   const passwords = new PasswordHistory(farm.directory);
   const outdated = farm.users.filter((user) => passwords.isOutdated(user));
-  const reuseHint =
-    'remove the user, and let farm user add choose a uid; if it is the same person, use the former login';
+  const heirs = new GivenIds(farm.directory).heirs(withAccounts(farm)).map(heirObstacle);
   return [
     ...erasureFindings(farm),
-    ...new GivenIds(farm.directory).reuseWarnings(farm).map((message) => warning(message, reuseHint)),
+    ...heirs.map(({ message, hint }) => warning(message, hint)),
     ...outdated.map(({ name }) =>
       warning(
         `${configFile} has a former password of ${name}, which is not in force`,

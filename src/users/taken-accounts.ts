@@ -26,6 +26,8 @@ export interface TakenAccounts {
   readonly archived: ReadonlyMap<string, number>;
   /** Every uid and gid that was ever given, with the login of its user unless that was erased. */
   readonly given: ReadonlyMap<number, string | undefined>;
+  /** The uids among `given` that came from `users_from_server`. */
+  readonly mirrored: ReadonlySet<number>;
   /** The uid range reserved for `users_from_server`. */
   readonly serverRange: { readonly first: number; readonly last: number } | undefined;
   /** The highest id in use. */
@@ -54,6 +56,7 @@ export function takenAccounts(written: Farm): TakenAccounts {
     left,
     archived: new Map(archived),
     given: new Map([...gids, ...holders.keys()].map((id) => [id, holders.get(id)?.login])),
+    mirrored: new Set(holders.values().flatMap(({ uid, isFromServer }) => (isFromServer ? [uid] : []))),
     serverRange: farm.usersFromServer,
     // Reserve the first id for an account in a future image.
     highest: numbers.reduce((most, id) => Math.max(most, id), firstId),

@@ -8,7 +8,7 @@ import { userTexts } from '../support/user-texts.ts';
 
 /** The files with doctor's checks, the problems of `farm status`, and the reasons of boot events. */
 const quotedFiles =
-  /^src\/(doctor\/(?!files\/|explain-|imported-image\/)|nodes\/machines\/|overlays\/managed\/|config\/(warnings|disks\/replaced\/replacement-text)|roots\/(limit-obstacles|shared-place)|server\/obstacles\/|features\/sealed\/(admission|tunnel-service)|protocols\/(dhcp|tftp)\/)/;
+  /^src\/(doctor\/(?!files\/|explain-|imported-image\/)|nodes\/machines\/|overlays\/managed\/|config\/(warnings|edit\/history\/heirs|disks\/replaced\/replacement-text)|roots\/(limit-obstacles|shared-place)|server\/obstacles\/|features\/sealed\/(admission|tunnel-service)|protocols\/(dhcp|tftp)\/)/;
 
 /** Here single words are quoted too: the values of `reason` and `cause`. */
 const filesWithCodes = /^src\/(protocols\/dhcp\/exchange|nodes\/machines\/stuck\/problems)\.ts/;

@@ -6,6 +6,8 @@ import { readInput } from '../../base/files/read-input.ts';
 import { editableText, parseFarm } from '../../config/config.ts';
 import { configFile } from '../../config/directory.ts';
 import { editAccounts } from '../../config/edit/history/edit-accounts.ts';
+import { GivenIds } from '../../config/edit/history/given-ids.ts';
+import { heirObstacle } from '../../config/edit/history/heirs.ts';
 import { entrySpans } from '../../config/edit/map-text.ts';
 import { insertUsers, type UserEntry } from '../../config/edit/users-text.ts';
 import { entryMaker, requireValidUsers } from '../../users/new-users.ts';
@@ -20,6 +22,7 @@ import {
   failIfUnprinted,
   jsonOption,
   printNextSteps,
+  printNotice,
   printSlips,
   userJson,
   userLines,
@@ -78,5 +81,10 @@ async function addUser(directory: string, login: string, options: AddOptions): P
     if (made !== undefined) printSlips(edited.farm, new Map([[login, made]]));
     printNextSteps(edited.farm, users);
   });
-  if (!dryRun) warnOfOverlayErrors(directory, edited);
+  if (dryRun) return;
+  for (const heir of new GivenIds(directory).heirs(edited.farm).filter(({ name }) => name === login)) {
+    const { message, hint } = heirObstacle(heir);
+    printNotice(`${message}; ${hint}`);
+  }
+  warnOfOverlayErrors(directory, edited);
 }

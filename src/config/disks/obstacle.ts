@@ -7,7 +7,7 @@ export interface ObstacleText {
 }
 
 export interface Obstacle extends ObstacleText {
-  readonly check: 'locks' | 'quota' | 'disks' | "nodes' files";
+  readonly check: 'accounts' | 'locks' | 'quota' | 'disks' | "nodes' files";
   /** The node's name is put before the message. Nodes with the same text are listed together. */
   readonly node?: string | undefined;
   /** The directory that was replaced under the server. Nothing may be created in the new one yet. */

@@ -22,6 +22,7 @@ function plan(existing: AccountStatus, ...rows: readonly AccountStatus[]) {
     given: new Map(),
     left: new Map(),
     archived: new Map(),
+    mirrored: new Set<number>(),
     serverRange: undefined,
     highest: 2000,
   };

@@ -1,11 +1,13 @@
 // Edits the accounts in farm.yaml together with their history.
 import { parseFarm } from '../../config.ts';
+import type { Farm } from '../../farm.ts';
 import type { UserAccount } from '../../users/accounts.ts';
 import { type Commit, type EditedConfig, editConfig } from '../edit-config.ts';
 import { setPasswords } from '../users-text.ts';
 import { refuseReopening } from './erasures.ts';
 import { hideHashes } from './exposed-hashes.ts';
 import { rememberIds } from './given-ids.ts';
+import type { Heir } from './heirs.ts';
 import { PasswordHistory } from './password-history.ts';
 
 /** Like `editConfig`. The ids are recorded first, so that a crash can waste one, but not give it twice. */
@@ -18,12 +20,24 @@ export function editAccounts(
   return editConfig(directory, edit, dryRun, (write, edited) => {
     refuseReopening(edited);
     const writeWithIds = (): void => {
-      rememberIds(edited.farm);
+      rememberIds(edited.farm, isNewIn(edited));
       hideHashes(edited.farm);
       write();
     };
     commit(writeWithIds, edited);
   });
+}
+
+/** A command has checked the numbers that it gives. Accounts that were written by hand stay heirs. */
+function isNewIn({ before, farm }: EditedConfig): (heir: Heir) => boolean {
+  let earlier: Farm | undefined;
+  return ({ of, name, id }) => {
+    if (of === 'home') return false;
+    earlier ??= parseFarm(before, farm.directory);
+    return of === 'gid'
+      ? !earlier.groups.some((group) => group.name === name && group.gid === id)
+      : !earlier.users.some((user) => user.name === name && user.uid === id);
+  };
 }
 
 type Hashes = ReadonlyMap<string, string | undefined>;

@@ -10,37 +10,43 @@ import { editLockedConfig } from '../edit-config.ts';
 import { changeUsers, passwordChange } from '../users-text.ts';
 import { hideHashes } from './exposed-hashes.ts';
 import { GivenIds, rememberIds } from './given-ids.ts';
+import { type Heir, heirObstacle, withoutHeirs } from './heirs.ts';
 import { PasswordHistory } from './password-history.ts';
 
 /**
- * Returns the farm with the passwords in force. With `mayWrite`, it also brings the history and farm.yaml up to
- * date. A failure becomes a warning, because nodes must boot all the same.
+ * Returns the farm with the passwords in force, and without heirs. `written` includes the server's accounts. With
+ * `mayWrite`, it also brings the history and farm.yaml up to date. A failure becomes a warning, because nodes must
+ * boot all the same.
  */
 export function followEdits(
   written: Farm,
   mayWrite: boolean,
-): { readonly farm: Farm; readonly warnings: readonly string[] } {
+): { readonly farm: Farm; readonly heirs: readonly Heir[]; readonly warnings: readonly string[] } {
   const warnings: string[] = [];
   let farm = written;
+  let heirs: readonly Heir[] = [];
   try {
+    const ids = new GivenIds(farm.directory);
+    heirs = ids.heirs(farm);
+    warnings.push(...heirs.map((heir) => heirObstacle(heir).message));
     const passwords = new PasswordHistory(farm.directory);
-    const outdated = written.users.filter((user) => passwords.isOutdated(user));
+    const own = written.users.filter(({ isFromServer }) => !isFromServer);
+    const outdated = own.filter((user) => passwords.isOutdated(user));
     for (const { name } of outdated)
       warnings.push(`${configFile} was saved with a former password of ${name}; the newer one stays in force`);
-    farm = { ...written, users: written.users.map((user) => passwords.current(user)) };
-    const ids = new GivenIds(farm.directory);
-    warnings.push(...ids.reuseWarnings(farm));
-    if (mayWrite && (outdated.length > 0 || ids.observe(farm) || passwords.observe(farm.users))) update(farm.directory);
+    farm = { ...written, users: written.users.map((user) => (user.isFromServer ? user : passwords.current(user))) };
+    if (mayWrite && (outdated.length > 0 || ids.observe(farm) || passwords.observe(own))) update(written);
     if (mayWrite) hideHashes(farm);
   } catch (error) {
     if (systemCode(error) === undefined) throw error;
     const hint = error instanceof FarmError ? error.hint : "check the permissions and the disk of the farm's directory";
     warnings.push(`the history of accounts cannot be kept: ${errorMessage(error)}; ${hint}`);
   }
-  return { farm, warnings };
+  return { farm: withoutHeirs(farm, heirs), heirs, warnings };
 }
 
-function update(directory: string): void {
+function update(written: Farm): void {
+  const { directory } = written;
   const lock = join(directory, `${configFile}.lock`);
   // The holder is about to change farm.yaml, which the server then reads again.
   if (takeLock(lock) !== undefined) return;
@@ -53,7 +59,7 @@ function update(directory: string): void {
         .map((user) => [user.name, passwordChange(user.password, user.mustChangePassword === true)] as const);
       return changes.length === 0 ? text : changeUsers(text, new Map(changes));
     });
-    rememberIds(farm);
+    rememberIds(written);
     if (passwords.observe(farm.users)) passwords.save();
   } finally {
     rmSync(lock, { force: true });

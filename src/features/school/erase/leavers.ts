@@ -24,7 +24,7 @@ export function chooseLeavers(farm: Farm, logins: readonly string[], leftBefore 
     .map(({ name, uid, home, fullName, school }) => ({ name, uid, home, fullName, left: school?.left }));
   const present = new Set(taken.users.flatMap(({ name, uid }) => [name, uid]));
   const recorded = new Map([...taken.archived].map(([name, uid]) => [uid, name]));
-  for (const [uid, name] of taken.given) if (name !== undefined) recorded.set(uid, name);
+  for (const [uid, name] of taken.given) if (name !== undefined && !taken.mirrored.has(uid)) recorded.set(uid, name);
   for (const { uid, name } of readErasures(farm.directory)) recorded.set(uid, name);
   // Versions up to 0.3.0 kept no history, so only a home tells of the users whom they removed.
   const removed = new Map([...[...taken.left].map(([name, uid]) => [uid, name] as const), ...recorded]);
