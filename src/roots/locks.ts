@@ -64,5 +64,6 @@ export function withLeases(views: NfsExports, { service }: Locks): NfsExports {
     },
     isFenced: (caller, handle) =>
       handle.owner >= firstSharedOwner && service.isFenced(caller, lockFileIdentity(handle)),
+    delaysWrite: (client, owner) => owner >= firstSharedOwner && service.delaysWrite(client),
   };
 }

@@ -47,6 +47,8 @@ export interface NfsExports {
   readonly paths: (client: Ipv4) => readonly string[];
   /** Returns true if the caller must not change this object, because it has lost a lock. */
   readonly isFenced?: (caller: Caller, handle: HandleFields) => boolean;
+  /** Returns true if it is not yet known whether the client has lost a lock in this view. */
+  readonly delaysWrite?: (client: Ipv4, owner: number) => boolean;
 }
 
 /** Is told the work of each view, by its owner. */

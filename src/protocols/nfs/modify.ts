@@ -12,7 +12,7 @@ import type { Outcome } from './status.ts';
 
 /**
  * Like `openObject`, but locks the object. Also throws ROFS on a read-only export, and IO, as NFSv4 clients do, after a
- * lost NLM lock.
+ * lost NLM lock. Throws AGAIN while that is in doubt.
  */
 export function openForWrite(request: Request, handle: Buffer): OpenObject {
   const object = openObject(request, handle);
@@ -20,6 +20,7 @@ export function openForWrite(request: Request, handle: Buffer): OpenObject {
   const { fsid, tree, id } = object;
   const isFenced = request.state.exports.isFenced?.(request.caller, handleFieldsOf(fsid.owner, tree, id));
   refuseUnless(isFenced !== true, 'IO');
+  if (request.state.exports.delaysWrite?.(request.caller.client, fsid.owner) === true) throw new TreeError('AGAIN');
   deferIfStalled(request, object, 'change');
   request.locks.take(fsid, id, 'exclusive');
   object.requireInPlace?.(id, 'before');

@@ -96,7 +96,7 @@ export class LockService {
 
   /** Takes note of a call that waits for a disk until `handled` resolves. */
   onWaitingCall(client: Ipv4, handled: Promise<void>): void {
-    this.recovery.grace.extendDuring(client, handled);
+    this.recovery.onWaitingCall(client, handled);
   }
 
   /** NSM state number of the server. */
@@ -129,6 +129,7 @@ export class LockService {
     const request = this.toLockRequest(caller, args.lock, args.exclusive, args.state);
     if (typeof request === 'string') return request;
     if (!args.reclaim) return this.tryLock(caller, request, args, how);
+    this.recovery.onReclaim(caller.client);
     if (this.recovery.hasRebooted(caller.client)) return 'DENIED';
     if (this.revoker.isLost(request)) return 'DENIED_NOLOCKS';
     // Linux does not tell a program that its reclaim has failed, so its user is fenced.
@@ -200,6 +201,11 @@ export class LockService {
   /** Returns true if the caller must not change or lock `file`, because it acts under a revoked lock. */
   isFenced(caller: Caller, file: FileIdentity): boolean {
     return this.revoker.isFenced(caller.client, uidOf(caller), file);
+  }
+
+  /** Returns true if the client's changes must wait until the server knows whether to fence them. */
+  delaysWrite(client: Ipv4): boolean {
+    return this.recovery.delaysWrite(client);
   }
 
   fences(): readonly Fence[] {

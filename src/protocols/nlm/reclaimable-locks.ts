@@ -10,6 +10,8 @@ export class ReclaimableLocks {
   private readonly holders: Set<Ipv4>;
   /** The new locks since the restart. `client` is undefined if they were of several. */
   private readonly taken = new Map<FileIdentity, { readonly client: Ipv4 | undefined; readonly exclusive: boolean }>();
+  /** The clients of those locks. */
+  private readonly takers = new Set<Ipv4>();
 
   /** Any client but these lost its locks earlier, and others may have held them since (RFC 7530 9.6.3.4). */
   constructor(holders: readonly Ipv4[]) {
@@ -22,9 +24,15 @@ export class ReclaimableLocks {
     return this.holders.has(client) && !isContested;
   }
 
+  /** Returns true if another client may have had one of this client's locks, whichever those are. */
+  mayHaveLostAny(client: Ipv4): boolean {
+    return !this.holders.has(client) || this.takers.size > (this.takers.has(client) ? 1 : 0);
+  }
+
   /** Records a new lock that was granted or waits. Once there are too many to remember, nothing is reclaimable. */
   recordNewLock({ owner: { client }, file, exclusive }: LockRequest): void {
     if (this.holders.size === 0) return;
+    this.takers.add(client);
     const before = this.taken.get(file) ?? { client, exclusive };
     this.taken.set(file, {
       client: before.client === client ? client : undefined,

@@ -9,6 +9,7 @@ import type { LockTable } from './lock-table.ts';
 import type { MonitoredClients } from './monitored.ts';
 import { ReclaimableLocks } from './reclaimable-locks.ts';
 import { RestartNotifier } from './restart-notifier.ts';
+import { UnawareClients } from './unaware-clients.ts';
 
 /** A client without locks in two consecutive sweeps is no longer monitored. */
 const sweepIntervalMs = 60_000;
@@ -20,6 +21,7 @@ export class LockRecovery {
   private readonly dependencies: LockDependencies;
   private readonly notifier: RestartNotifier;
   private readonly reclaimable: ReclaimableLocks;
+  private readonly unaware: UnawareClients;
   /** Holders that reclaimed nothing in the grace period. They stay holders until anybody takes a new lock. */
   private readonly late = new Set<Ipv4>();
   private readonly rebooted = new Set<Ipv4>();
@@ -42,6 +44,10 @@ export class LockRecovery {
     const holders = clients.filter(({ holds }) => holds).map(({ client }) => client);
     this.grace = new GracePeriod(holders, dependencies.timers, graceMs, (awaited) => this.onGraceOver(awaited));
     this.reclaimable = new ReclaimableLocks(holders);
+    this.unaware = new UnawareClients(
+      clients.map(({ client }) => client),
+      dependencies,
+    );
     if (!this.grace.isOver) dependencies.log('info', 'nlm.grace', { clients: holders.length, seconds: graceMs / 1000 });
     for (const { client, server } of clients) this.notifier.notify(client, server);
     this.cancelSweep = dependencies.timers.after(sweepIntervalMs, () => this.sweep());
@@ -55,6 +61,22 @@ export class LockRecovery {
   /** A reclaim of such a client has waited for a disk, and its program is gone. */
   hasRebooted(client: Ipv4): boolean {
     return this.rebooted.has(client);
+  }
+
+  /** Returns true if the client's write must wait, because a reclaim may yet show that it has lost a lock. */
+  delaysWrite(client: Ipv4): boolean {
+    return this.unaware.has(client) && this.reclaimable.mayHaveLostAny(client) && this.unaware.delaysWrite(client);
+  }
+
+  /** Takes note of a reclaim, whatever its outcome. */
+  onReclaim(client: Ipv4): void {
+    this.unaware.expectReclaims(client);
+  }
+
+  /** Takes note of a call that waits for a disk until `handled` resolves. */
+  onWaitingCall(client: Ipv4, handled: Promise<void>): void {
+    this.grace.extendDuring(client, handled);
+    this.unaware.extendDuring(client, handled);
   }
 
   onCall(client: Ipv4): void {
@@ -77,6 +99,7 @@ export class LockRecovery {
   onReboot(client: Ipv4, isCertain: boolean): void {
     if (isCertain && this.dependencies.callbacks.admits(client)) this.rebooted.add(client);
     this.notifier.stop(client);
+    this.unaware.forget(client);
     if (this.table.used(client).held === 0) this.forget(client);
   }
 
@@ -84,10 +107,12 @@ export class LockRecovery {
     this.cancelSweep();
     this.grace.close();
     this.notifier.close();
+    this.unaware.close();
   }
 
   private onNotified(client: Ipv4): void {
     this.grace.extendFor(client);
+    this.unaware.expectReclaims(client);
     if (!this.monitored.holds(client) || !this.dependencies.callbacks.admits(client)) this.forget(client);
   }
 

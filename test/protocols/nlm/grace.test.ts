@@ -7,6 +7,7 @@ import { gracePeriodMs } from '../../../src/protocols/nlm/grace.ts';
 import { nlmProcedures } from '../../../src/protocols/nlm/nlm.ts';
 import { nlm } from '../../../src/protocols/nlm/procedures.ts';
 import { readStatusResult } from '../../../src/protocols/nlm/results.ts';
+import { maxUnnotifiedWaitMs, reclaimPauseMs } from '../../../src/protocols/nlm/unaware-clients.ts';
 import { LockFixture, one, server, two, wantedLock } from '../../support/lock-fixture.ts';
 import { writeLockArguments } from '../../support/nlm-client-codec.ts';
 import { settle } from '../../support/virtual-timers.ts';
@@ -295,6 +296,56 @@ describe('a holder that could not be notified', () => {
     locks.reacts(one, 'GRANTED');
     locks.restart();
     expect(locks.sentTo(one)).toEqual(['NOTIFY']);
+  });
+
+  /** Makes the node write every five seconds, as Linux does. Returns how long its writes had to wait. */
+  async function writeDelayMs(): Promise<number> {
+    let waitedMs = 0;
+    for (; waitedMs < hourMs && locks.service.delaysWrite(one); waitedMs += 5000) {
+      locks.service.renew(one);
+      await locks.timers.pass(5000);
+    }
+    return waitedMs;
+  }
+
+  it('writes at once if no other node has taken a lock', async () => {
+    await locks.lock(one, 2, fileB);
+    expect(await writeDelayMs()).toBe(0);
+  });
+
+  it('cannot write until its reclaims have ended, if another node has taken a lock', async () => {
+    await locks.lock(two, 1);
+    expect([one, two].map((client) => locks.service.delaysWrite(client))).toEqual([true, false]);
+    await locks.timers.pass(hourMs);
+    expect(locks.service.delaysWrite(one)).toBe(true);
+    locks.reacts(one, 'GRANTED');
+    locks.service.renew(one);
+    await locks.timers.pass(reclaimPauseMs - 1000);
+    expect(await locks.lock(one, 2, { ...reclaim, ...fileB })).toBe('GRANTED');
+    await locks.timers.pass(reclaimPauseMs - 1000);
+    expect(locks.service.delaysWrite(one)).toBe(true);
+    expect(await locks.lock(one, 1, reclaim)).toBe('DENIED');
+    expect([await writeDelayMs(), isFenced()]).toEqual([reclaimPauseMs, true]);
+  });
+
+  it('cannot write at first after the next restart either', async () => {
+    await locks.lock(two, 1);
+    await settle();
+    locks.reacts(one, 'GRANTED');
+    locks.restart();
+    await settle();
+    expect(await writeDelayMs()).toBe(reclaimPauseMs);
+  });
+
+  it('writes again if it never answers', async () => {
+    await locks.lock(two, 1);
+    expect(await writeDelayMs()).toBe(maxUnnotifiedWaitMs);
+  });
+
+  it('writes at once after it has booted', async () => {
+    await locks.lock(two, 1);
+    locks.service.release(one, 'it boots');
+    expect(await writeDelayMs()).toBe(0);
   });
 
   it('is forgotten when it boots', async () => {

@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { lostLocksJournal } from '../../../../src/config/directory.ts';
+import { locksJournal, lostLocksJournal } from '../../../../src/config/directory.ts';
 import { addresses, type Pc, WiredRoom } from '../../support/wired-room.ts';
 
 const room = new WiredRoom('fen');
@@ -21,4 +21,15 @@ it('a fence outlasts the server, and covers only writes of that user on that nod
   expect(await write('n2', 1001)).toContain('status 0');
   expect(await room.nfs('n1', 'nfs-cat URL/home/n2-1001', 1001)).toContain('nameserver');
   expect(await room.farm('status')).toMatch(/^n1: uid 1001 is fenced, .*\n +have the user log out/m);
+});
+
+it("a former holder's writes wait until it has heard of the restart, and its reads do not", async () => {
+  await room.stop();
+  const holder = { client: addresses.n2, server: '10.11.0.1', holds: false };
+  writeFileSync(locksJournal(room.directory), `${JSON.stringify(holder)}\n`);
+  await room.serve();
+  const write = (pc: Pc) => room.nfs(pc, `nfs-cp ${join(room.top, 'resolv.conf')} URL/home/late-${pc}`, 1002);
+  expect(await write('n2')).toContain('NFS3ERR_JUKEBOX');
+  expect(await write('n1')).toContain('status 0');
+  expect(await room.nfs('n2', 'nfs-cat URL/home/late-n1', 1002)).toContain('nameserver');
 });
