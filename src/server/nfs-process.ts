@@ -123,7 +123,16 @@ async function start({
   const buffers = openTransferBuffers();
   const { meter } = load;
   load.start(farm, systemClock, log);
-  const programs = nfsPrograms({ exports, key: handleKey(Buffer.from(key)), doneCalls, buffers, meter, log, observe });
+  const programs = nfsPrograms({
+    exports,
+    key: handleKey(Buffer.from(key)),
+    doneCalls,
+    buffers,
+    meter,
+    servesAcls: true,
+    log,
+    observe,
+  });
   const others = relays.map((path) => new Relay(path));
   const passOn: CallForwarder = (peer, call, args, message) => {
     if (index === sharedProcess) return undefined;

@@ -1,6 +1,7 @@
 // `Tree` is the NFS server's VFS interface, modelled on RFC 1813. Implementations: private/layered-tree.ts (a node's
 // root), disk/disk-tree.ts (a server directory), live-tree.ts (/hpc and /mfs).
 import type { DiskQueue } from '../base/disk/disk-queue.ts';
+import type { AclKind } from '../base/disk/system-calls.ts';
 
 /**
  * An inode number: 1 to 2^32 - 1, for NFSv2 and 32-bit programs. Stable across renames, copy-up and restarts. Within a
@@ -52,12 +53,20 @@ export interface AclUser {
   readonly isAnyone?: true;
 }
 
-/** An object's POSIX ACL, if any, read on demand. Both methods throw `TreeError` if it is unreadable. */
+/** The entries of an ACL, sorted by tag and id (linux/posix_acl.h). */
+export type PosixAcl = readonly { readonly tag: number; readonly rights: number; readonly id: number }[];
+
+/** New ACLs. An empty one removes that ACL, and an absent one leaves it. */
+export type AclChange = Readonly<Partial<Record<AclKind, PosixAcl>>>;
+
+/** An object's POSIX ACL, if any, read on demand. All methods throw `TreeError` if it is unreadable. */
 export interface ObjectAcl {
   /** Returns whether a non-owner has all permission bits in `rights` (rwx, 0 to 7); undefined if there is no ACL. */
   permits(user: AclUser, rights: number): boolean | undefined;
   /** Returns the permission bits that the default ACL under which a new object was made denies to it. */
   withheld(): number;
+  /** Without such an ACL, the access ACL has the three entries of the mode, and the default ACL has none. */
+  read(kind: AclKind): PosixAcl;
 }
 
 /** Attributes to set, for SETATTR and new objects. An absent attribute stays as it is. */
@@ -69,6 +78,8 @@ export interface AttributeChange {
   /** `now` uses the server's clock. */
   readonly atime?: Timestamp | 'now';
   readonly mtime?: Timestamp | 'now';
+  /** Only for an existing object that has `acl`. They are set after the mode. */
+  readonly acls?: AclChange;
 }
 
 /** Kind of a new object. Owner and mode are in the `AttributeChange` that is passed with it. */
@@ -112,6 +123,7 @@ export type TreeErrorCode =
   | 'NOSPC'
   | 'NOTDIR'
   | 'NOTEMPTY'
+  | 'NOTSUPP'
   | 'PERM'
   | 'ROFS'
   | 'STALE'

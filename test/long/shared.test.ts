@@ -170,6 +170,12 @@ describe('a self-contained job on the other node', () => {
         'granted\ncat: denied: Permission denied\n750\n640\n640',
       );
     }
+    const aclOf = (name: string): string => execFileSync('getfacl', ['-nc', name], { cwd, encoding: 'utf8' });
+    execFileSync('setfacl', ['--set', 'u::rw,u:1500:rw,g::-,o::-', 'granted'], { cwd });
+    const before = aclOf('granted');
+    const copy = 'cd /srv/data/team; sed -i s/g/G/ granted; cp -p granted copy';
+    await onConsole(lab, 'n1', `setpriv --reuid=1600 --regid=1600 --clear-groups sh -c '${copy}'`);
+    expect([aclOf('granted'), aclOf('copy')]).toEqual([before, before]);
   });
 });
 

@@ -5,7 +5,9 @@ import type { CompletedCalls } from '../../src/protocols/nfs/completed-calls.ts'
 import type { NfsEvent, NfsExports } from '../../src/protocols/nfs/exports.ts';
 import { FileHandles } from '../../src/protocols/nfs/handles.ts';
 import { mountVersions } from '../../src/protocols/nfs/mount.ts';
+import { aclProgram } from '../../src/protocols/nfs/routing.ts';
 import { nfs2 } from '../../src/protocols/nfs/v2/program.ts';
+import { nfsAcl3 } from '../../src/protocols/nfs/v3/acl-program.ts';
 import { nfs3 } from '../../src/protocols/nfs/v3/program.ts';
 import type { DispatchContext, Transport } from '../../src/protocols/rpc/program.ts';
 import { ReplyCache } from '../../src/protocols/rpc/reply-cache.ts';
@@ -53,6 +55,7 @@ export function nfsFixture(
           ]),
         },
       ],
+      [aclProgram, { number: aclProgram, versions: new Map([[3, nfsAcl3(state)]]) }],
       [
         mountProgram,
         {

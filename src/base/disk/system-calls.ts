@@ -104,9 +104,9 @@ export function readAclSync(path: string, kind: AclKind): Buffer {
   return aclIn(value, callSync('getxattr', path, attributeOf(kind), value, value.length));
 }
 
-/** Sets the access ACL, and with it the mode. */
-export async function replaceAcl(path: string, acl: Buffer): Promise<void> {
-  check('setxattr', await call('setxattr', path, attributeOf('access'), acl, acl.length, 0));
+/** Sets an ACL, or removes it if it has no entries. The access ACL sets the mode too. */
+export async function replaceAcl(path: string, acl: Buffer, kind: AclKind = 'access'): Promise<void> {
+  check('setxattr', await call('setxattr', path, attributeOf(kind), acl, acl.length, 0));
 }
 
 /** Removes a directory's default ACL, if it has one. */

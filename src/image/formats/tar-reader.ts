@@ -22,7 +22,7 @@ export interface TarMember {
   readonly target: string;
   readonly device: Device;
   readonly attributes: ExtendedAttributes;
-  /** True if the member has ACLs, which are not read. */
+  /** True if the member has ACLs, which only limit the group's bits of `mode`. */
   readonly acl: boolean;
 }
 
@@ -198,7 +198,7 @@ function readMember(
   return {
     path: name,
     kind,
-    mode: numeric(header, 100, 8, offset) & 0o7777,
+    mode: numeric(header, 100, 8, offset) & 0o7777 & ~deniedToGroup(records.get('SCHILY.acl.access')),
     uid: owner(records.get('uid'), header, 108, offset),
     gid: owner(records.get('gid'), header, 116, offset),
     mtime: paxTime(records.get('mtime'), offset) ?? { seconds: numeric(header, 136, 12, offset), nanoseconds: 0 },
@@ -211,6 +211,12 @@ function readMember(
     attributes,
     acl: [...records.keys()].some((key) => key.startsWith('SCHILY.acl.')),
   };
+}
+
+/** Returns the group's permission bits that an ACL denies it. The header has the ACL's mask in their place. */
+function deniedToGroup(acl: string | undefined): number {
+  const rights = /(?:^|[\n,])group::([rwx-]{3})/.exec(acl ?? '')?.[1] ?? 'rwx';
+  return [...rights].reduce((bits, right, index) => (right === '-' ? bits | (0o040 >> index) : bits), 0);
 }
 
 function owner(text: string | undefined, header: Buffer, at: number, offset: number): number {

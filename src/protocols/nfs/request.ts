@@ -7,7 +7,7 @@ import type { Requester } from '../../base/disk/waiting-call.ts';
 import { NotReady, type WaitingCall } from '../../base/disk/waiting-call.ts';
 import type { Attributes, Name, ObjectId, Tree } from '../../vfs/tree.ts';
 import { nameMax, TreeError } from '../../vfs/tree.ts';
-import type { Caller } from '../rpc/program.ts';
+import { type Caller, ProgramUnavailable } from '../rpc/program.ts';
 import { acceptsSourcePort, overflowId, squashCredential, type User } from './access.ts';
 import type { FileAttributes, Fsid } from './attributes.ts';
 import type { CompletedCalls } from './completed-calls.ts';
@@ -147,9 +147,12 @@ function leaseWaitMs({ canDefer }: ProtocolLimits): number {
   return canDefer === true ? 1000 : 60_000;
 }
 
-/** Maps an exception to a status. Unexpected errors are reported and become SERVERFAULT; `NotReady` is rethrown. */
+/**
+ * Maps an exception to a status. Unexpected errors are reported and become SERVERFAULT; `NotReady` and
+ * `ProgramUnavailable` are rethrown.
+ */
 export function statusFor(request: Request, error: unknown): ErrorStatus {
-  if (error instanceof NotReady) throw error;
+  if (error instanceof NotReady || error instanceof ProgramUnavailable) throw error;
   if (error instanceof TreeError && error.code === 'AGAIN') request.call.retrySoon(leaseWaitMs(request.limits));
   const status = statusOf(error);
   if (status !== undefined) return status;

@@ -4,6 +4,7 @@ import { readOpaque, readString } from '../rpc/xdr.ts';
 import { handleBytes } from './handles.ts';
 
 export const nfsProgram = 100_003;
+export const aclProgram = 100_227;
 export const mountProgram = 100_005;
 const mountProcedure = 1;
 /** MNTPATHLEN (RFC 1813 5.1.1) */
@@ -25,7 +26,7 @@ export function mountedPath({ program, procedure }: CallTarget, args: ByteReader
  * at the arguments.
  */
 export function claimedOwner({ program, version, procedure }: CallTarget, args: ByteReader): number | undefined {
-  if (program !== nfsProgram || procedure === 0) return undefined;
+  if ((program !== nfsProgram && program !== aclProgram) || procedure === 0) return undefined;
   if (version === 2) return args.left < handleBytes ? undefined : args.bytes.readUInt32BE(args.offset + ownerOffset);
   if (args.left < 4 + handleBytes) return undefined;
   const length = args.bytes.readUInt32BE(args.offset);

@@ -9,8 +9,9 @@ import type { CompletedCalls } from './completed-calls.ts';
 import type { CallMeter, NfsEvent, NfsExports } from './exports.ts';
 import { FileHandles } from './handles.ts';
 import { mountVersions } from './mount.ts';
-import { mountProgram, nfsProgram } from './routing.ts';
+import { aclProgram, mountProgram, nfsProgram } from './routing.ts';
 import { nfs2 } from './v2/program.ts';
+import { nfsAcl3 } from './v3/acl-program.ts';
 import { nfs3 } from './v3/program.ts';
 
 export const nfsPort = 2049;
@@ -24,23 +25,26 @@ export interface NfsOptions {
   readonly doneCalls?: CompletedCalls;
   readonly buffers?: BufferPool;
   readonly meter?: CallMeter;
+  /** Adds NFS_ACL. */
+  readonly servesAcls?: boolean;
   readonly log: Log;
   readonly observe?: (event: NfsEvent) => void;
 }
 
-/** The program numbers and versions that `nfsPrograms` serves, for a port mapper to announce. */
+/** The program numbers and versions for a port mapper to announce. Clients find NFS_ACL at the port of NFS. */
 export const nfsVersions = [
   { number: nfsProgram, versions: new Set([2, 3]) },
   { number: mountProgram, versions: new Set([1, 2, 3]) },
 ] as const;
 
-/** Returns the NFS and MOUNT programs for an RPC server (rpc/server.ts). */
+/** Returns the NFS, MOUNT and NFS_ACL programs for an RPC server (rpc/server.ts). */
 export function nfsPrograms({
   exports,
   key,
   doneCalls,
   buffers = new BufferPool(),
   meter,
+  servesAcls = false,
   log,
   observe,
 }: NfsOptions): readonly Program[] {
@@ -62,6 +66,7 @@ export function nfsPrograms({
       ]),
     },
     { number: mountProgram, versions: mountVersions({ exports, handles, observe: observed, onError }) },
+    ...(servesAcls ? [{ number: aclProgram, versions: new Map([[3, nfsAcl3(state)]]) }] : []),
   ];
 }
 

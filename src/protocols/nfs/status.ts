@@ -71,6 +71,7 @@ const statusByTreeError: Readonly<Record<TreeErrorCode, ErrorStatus>> = {
   NOSPC: 'NOSPC',
   NOTDIR: 'NOTDIR',
   NOTEMPTY: 'NOTEMPTY',
+  NOTSUPP: 'NOTSUPP',
   PERM: 'PERM',
   ROFS: 'ROFS',
   STALE: 'STALE',

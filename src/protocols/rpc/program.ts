@@ -37,6 +37,9 @@ export interface Procedure {
   readonly run: (caller: Caller, args: ByteReader) => Body | Promise<Body>;
 }
 
+/** A procedure throws this to answer PROG_UNAVAIL. */
+export class ProgramUnavailable extends Error {}
+
 export interface Program {
   readonly number: number;
   /** The procedures of each version, by number. A missing procedure is answered with PROC_UNAVAIL. */
@@ -152,6 +155,7 @@ function perform(
 
 function failed(context: DispatchContext, procedure: Procedure, xid: number, error: unknown): Reply {
   if (error instanceof WireError) return { kind: 'garbage-arguments', xid };
+  if (error instanceof ProgramUnavailable) return { kind: 'program-unavailable', xid };
   context.fault(procedure.name, error);
   return { kind: 'system-error', xid };
 }

@@ -15,9 +15,10 @@ import {
   unlinkAsync,
   withOpenFile,
 } from '../../base/disk/async-fs.ts';
-import { mknodAt } from '../../base/disk/system-calls.ts';
-import { type AttributeChange, type Name, type NewObject, TreeError } from '../tree.ts';
+import { mknodAt, replaceAcl } from '../../base/disk/system-calls.ts';
+import { type AclChange, type AttributeChange, type Name, type NewObject, TreeError } from '../tree.ts';
 import type { DiskAcls } from './acl/disk-acls.ts';
+import { encodeAcl } from './acl/posix-acl.ts';
 import { fdPath, lstatAt, openPathAt, statOf } from './descriptors.ts';
 import { diskError, kindOf } from './object.ts';
 import { type ChangedObject, setTimes } from './times.ts';
@@ -173,7 +174,7 @@ async function makeSpecialFile(
 
 /** Sets the owner before the mode, because chown(2) clears the set-id bits. */
 export async function applyChange(fd: number, before: ChangedObject, change: AttributeChange): Promise<ChangedObject> {
-  const { size, uid = -1, gid = -1, mode, atime, mtime } = change;
+  const { size, uid = -1, gid = -1, mode, atime, mtime, acls } = change;
   const { stat } = before;
   if (size !== undefined) await truncate(fd, kindOf(stat), size);
   // Skip a no-op chown(2), which would fail for non-root users.
@@ -181,8 +182,14 @@ export async function applyChange(fd: number, before: ChangedObject, change: Att
     await chownAsync(fdPath(fd), uid, gid);
   const setsMode = mode !== undefined && !stat.isSymbolicLink();
   if (setsMode) await chmodAsync(fdPath(fd), mode);
+  if (acls !== undefined) await setAcls(fd, stat, acls);
   if (atime === undefined && mtime === undefined) return { stat: statOf(fd), times: before.times };
   return await setTimes(fd, before.times, change, setsMode);
+}
+
+async function setAcls(fd: number, stat: BigIntStats, { access, default: inherited }: AclChange): Promise<void> {
+  if (access !== undefined) await replaceAcl(fdPath(fd), encodeAcl(access));
+  if (inherited !== undefined && stat.isDirectory()) await replaceAcl(fdPath(fd), encodeAcl(inherited), 'default');
 }
 
 async function truncate(pathFd: number, kind: NewObject['kind'], size: number): Promise<void> {

@@ -259,6 +259,7 @@ export class DiskReader {
     if (acls === undefined || stat.isSymbolicLink()) return undefined;
     return {
       permits: (user, rights) => acls.permits(stat, (act) => this.withDescriptor(id, 'read', act), user, rights),
+      read: (kind) => acls.read(stat, (act) => this.withDescriptor(id, 'read', act), kind),
       withheld: () => this.withheldAtCreation.peek(id) ?? this.operation(() => this.withheld(acls, id)),
     };
   }

@@ -131,6 +131,7 @@ const treeErrorByErrno: Readonly<Record<string, TreeErrorCode>> = {
   ENOSPC: 'NOSPC',
   ENOTDIR: 'NOTDIR',
   ENOTEMPTY: 'NOTEMPTY',
+  ENOTSUP: 'NOTSUPP',
   EOVERFLOW: 'FBIG',
   EPERM: 'PERM',
   EROFS: 'ROFS',

@@ -36,6 +36,13 @@ async function unpackInto(root: RootWriter, inputs: readonly Input[]) {
 const top: Input = { name: './', type: 'directory', mode: 0o755 };
 
 describe('the tar of a root file system', () => {
+  test("gives a file's group its own rights, and not the mask of the ACL that is lost", async () => {
+    const pax = { 'SCHILY.acl.access': 'user::rw-\nuser:7:rwx\ngroup::r--\nmask::rwx\nother::---\n' };
+    const file: Input = { name: './key', type: 'file', mode: 0o670, pax };
+    const { entries } = await unpackInto(new RootWriter(join(directory, 'root')), [top, file]);
+    expect(entries.find(({ path }) => path === 'key')?.mode).toBe(0o640);
+  });
+
   test('becomes files on disk and a manifest of everything', async () => {
     const long = `./${'long'.repeat(30)}`;
     const { unpacked, entries } = await unpackInto(

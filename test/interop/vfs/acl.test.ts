@@ -19,10 +19,14 @@ import { systemClock } from '../../../src/base/clock.ts';
 import { whenReady } from '../../../src/base/disk/waiting-call.ts';
 import * as native from '../../../src/base/installed/koffi.ts';
 import { accessBits, agentGroup, permits } from '../../../src/protocols/nfs/access.ts';
+import { aclProgram } from '../../../src/protocols/nfs/routing.ts';
 import { statusNumbers } from '../../../src/protocols/nfs/status.ts';
+import { writeOpaque } from '../../../src/protocols/rpc/xdr.ts';
 import { type AclSource, DiskAcls } from '../../../src/vfs/disk/acl/disk-acls.ts';
 import { openDiskTree } from '../../../src/vfs/disk/open-disk-tree.ts';
+import { MemoryTree } from '../../support/memory-tree.ts';
 import { nfsFixture } from '../../support/nfs-fixture.ts';
+import type { Nfs3Client } from '../../support/nfs3-client.ts';
 
 const ann = { uid: 1001, gid: 2001, gids: [] };
 const users = [
@@ -278,5 +282,89 @@ describe.skipIf(process.geteuid?.() !== 0)('POSIX ACLs', () => {
     expect(events).toEqual(['tree.acl']);
     vi.unstubAllEnvs();
     await expect.poll(read, { timeout: 30_000 }).toBe(0);
+  });
+});
+
+describe('NFS_ACL', () => {
+  /** Entries of tag, id and rights, as Linux sends them. */
+  type WireAcl = readonly (readonly number[])[];
+  const attributeWords = 21;
+
+  async function getacl(client: Nfs3Client, handle: Buffer): Promise<readonly WireAcl[]> {
+    const reply = await client.call(aclProgram, 1, (to) => {
+      writeOpaque(to, handle);
+      to.u32(15);
+    });
+    const words = (length: number): number[] => Array.from({ length }, () => reply.u32());
+    expect(words(2)).toEqual([statusNumbers.OK, 1]);
+    expect(words(attributeWords + 1).at(-1)).toBe(15);
+    const acls = [0, 1].map(() => {
+      const [count, length = 0] = words(2);
+      expect(count).toBe(length);
+      return Array.from({ length }, () => words(3));
+    });
+    expect(reply.left).toBe(0);
+    return acls;
+  }
+
+  async function setacl(client: Nfs3Client, handle: Buffer, [access = [], inherited = []]: readonly WireAcl[]) {
+    const reply = await client.call(aclProgram, 2, (to) => {
+      writeOpaque(to, handle);
+      to.u32(5);
+      for (const acl of [access, inherited]) for (const word of [acl.length, acl.length, ...acl.flat()]) to.u32(word);
+    });
+    return reply.u32();
+  }
+
+  /** Serves Ann's files `from` and `to`. */
+  async function serveTwo(make: readonly string[]) {
+    const served = serve();
+    served.run('install', '-o', '1001', '-g', '2001', '-m', '600', ...make, 'from');
+    served.run('install', '-o', '1001', '-g', '2001', '-m', '600', ...make, 'to');
+    const aclOf = (name: string): string => served.run('getfacl', '-nc', name);
+    return { ...served, aclOf, from: await served.handle('from'), to: await served.handle('to') };
+  }
+
+  it.each([
+    ['a file that is open to one colleague', ['/dev/null'], 'u:1004:rw'],
+    ['a file that is closed to one user', ['/dev/null'], 'o::r,u:1004:-,u:1003:r,g:2003:w'],
+    ['a file without an ACL', ['/dev/null'], 'g::r'],
+    ['a directory with a default ACL', ['-d'], 'g:2003:rx,d:u:1004:rwx'],
+    ['a directory whose default ACL is a mode', ['-d'], 'd:g::rwx'],
+  ])('copies the permissions of %s, as cp -p does', async (_, make, entries) => {
+    const { client, run, aclOf, from, to } = await serveTwo(make);
+    run('setfacl', '-m', entries, 'from');
+    run('setfacl', '-m', make.includes('-d') ? 'u:1002:r,d:u:1002:r' : 'u:1002:r', 'to');
+    expect(await setacl(client.as(ann), to, await getacl(client.as(ann), from))).toBe(statusNumbers.OK);
+    expect(aclOf('to')).toBe(aclOf('from'));
+  });
+
+  it('shows entries as nfsd does, and removes an ACL that has none', async () => {
+    const { client, run, aclOf, from } = await serveTwo(['-d']);
+    run('setfacl', '-m', 'u:1004:rw,d:g::r', 'from');
+    const [access = [], inherited = []] = await getacl(client, from);
+    expect(access.join(' ')).toBe('1,1001,6 2,1004,6 4,2001,0 16,0,6 32,0,0');
+    expect(inherited.join(' ')).toBe('4097,1001,6 4100,2001,4 4112,0,4 4128,0,0');
+    expect(await setacl(client.as(ann), from, [access, []])).toBe(statusNumbers.OK);
+    expect(aclOf('from')).not.toContain('default');
+  });
+
+  it('follows the rules of chmod, and refuses an invalid ACL', async () => {
+    const { client, directory, run, from, to } = await serveTwo(['/dev/null']);
+    run('setfacl', '-m', 'u:1004:rwx,g::x', 'from');
+    const [access = []] = await getacl(client, from);
+    expect(await setacl(client.as({ uid: 1004, gid: 2004 }), from, [access])).toBe(statusNumbers.PERM);
+    expect(await setacl(client.as(ann), to, [access.slice(1)])).toBe(statusNumbers.INVAL);
+    chownSync(join(directory, 'to'), ann.uid, 2002);
+    chmodSync(join(directory, 'to'), 0o2600);
+    expect(await setacl(client.as(ann), to, [access])).toBe(statusNumbers.OK);
+    expect(statSync(join(directory, 'to')).mode & 0o7777).toBe(0o670);
+  });
+
+  it('is unavailable in a tree without ACLs, so that Linux stops asking', async () => {
+    const { client, root, faults } = nfsFixture(new MemoryTree());
+    await expect(getacl(client, root)).rejects.toThrow('RPC refused: 1');
+    await expect(setacl(client, root, [])).rejects.toThrow('RPC refused: 1');
+    expect(faults).toEqual([]);
   });
 });

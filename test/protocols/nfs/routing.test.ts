@@ -12,6 +12,7 @@ const nfs = { program: 100_003, version: 3, procedure: 1 };
 test.each([
   ['version 3', nfs, Buffer.concat([length(24), handle, Buffer.from('more')]), 0x8123_4567],
   ['version 2', { ...nfs, version: 2 }, padHandle(handle), 0x8123_4567],
+  ['NFS_ACL', { ...nfs, program: 100_227 }, Buffer.concat([length(24), handle]), 0x8123_4567],
   ['a handle of another length', nfs, Buffer.concat([length(28), handle, Buffer.alloc(4)]), undefined],
   ['a handle that is cut off', nfs, Buffer.concat([length(24), handle]).subarray(0, 27), undefined],
   ['a handle of version 2 that is cut off', { ...nfs, version: 2 }, handle.subarray(0, 23), undefined],

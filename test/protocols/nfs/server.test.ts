@@ -57,7 +57,7 @@ describe('the NFS server', () => {
     expect([status, results.u32(), results.u32()]).toEqual([2, 2, 3]);
   });
 
-  test('the server refuses the ACL program, so that clients work without it', async () => {
+  test('the ACL program is refused unless it is asked for, so that clients of agents work without it', async () => {
     const { connect } = await serve(new MemoryTree());
     const { exchange } = await connect();
     for (const version of [2, 3]) {

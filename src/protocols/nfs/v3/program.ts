@@ -59,7 +59,7 @@ const limits = {
   tcp: { fileSizeMax, transferMax: transferMax.tcp, canDefer: true },
   udp: { fileSizeMax, transferMax: transferMax.udp },
 } as const;
-const procedure = procedureMaker((transport) => limits[transport]);
+export const procedure = procedureMaker((transport) => limits[transport]);
 
 const table: readonly ProcedureFactory[] = [
   /*  0 */ () => nullProcedure,

@@ -5,14 +5,22 @@ import { getSystemErrorName } from 'node:util';
 import { type AclKind, readAcl, readAclSync, replaceAcl } from '../../../base/disk/system-calls.ts';
 import { CallLoads } from '../../../base/disk/waiting-call.ts';
 import { errorMessage, systemCode } from '../../../base/errors.ts';
-import { type AclUser, TreeError } from '../../tree.ts';
+import { type AclUser, type PosixAcl, TreeError } from '../../tree.ts';
 import { fdPath } from '../descriptors.ts';
 import { identityOf } from '../object.ts';
-import { aclPermits, decodeAcl, encodeAcl, isInheritedFrom, privateFileAcl, withheldBy } from './posix-acl.ts';
+import {
+  aclOfMode,
+  aclPermits,
+  decodeAcl,
+  encodeAcl,
+  isInheritedFrom,
+  privateFileAcl,
+  withheldBy,
+} from './posix-acl.ts';
 import { RightsProcess } from './rights-process.ts';
 
 /**
- * `local`: we read the ACLs. `remote`: the directory is an NFS mount whose server enforces ACLs without exposing them.
+ * `local`: we read the ACLs. `remote`: the directory is an NFS mount, whose server enforces ACLs and may hide them.
  */
 export type AclSource = 'local' | 'remote';
 
@@ -56,12 +64,19 @@ export class DiskAcls {
       const ids = [user.isAnyone ? 0 : user.uid, user.gid, ...user.gids];
       return (this.cached(stat, open, ids).data.readUInt8(0) & wanted) === wanted;
     }
-    const { data, now } = this.cached(stat, open, []);
+    const { data, now } = this.cached(stat, open, 'access');
     const acl = decodeAcl(data);
     if (acl !== undefined) return aclPermits(acl, Number(now.gid), user, wanted);
     // If the ACL was removed after `stat` was taken, the group bits in `stat` are the ACL mask and must not grant
     // access.
     return (Number((stat.mode & ~now.mode) >> 3n) & wanted) === 0 ? undefined : false;
+  }
+
+  /** Implements `ObjectAcl.read`, given a recent `stat` of the object. */
+  read(stat: BigIntStats, open: WithDescriptor, kind: AclKind): PosixAcl {
+    if (kind === 'default' && !stat.isDirectory()) return [];
+    const { data, now } = this.cached(stat, open, kind);
+    return decodeAcl(data) ?? (kind === 'access' ? aclOfMode(Number(now.mode)) : []);
   }
 
   /**
@@ -100,17 +115,19 @@ export class DiskAcls {
     this.process.stop();
   }
 
-  private cached(stat: BigIntStats, open: WithDescriptor, ids: readonly number[]): FoundAcl {
-    const key = [identityOf(stat), ...ids].join(' ');
+  /** `wanted` is a kind of ACL, or the uid and gids whose rights are asked for. */
+  private cached(stat: BigIntStats, open: WithDescriptor, wanted: AclKind | readonly number[]): FoundAcl {
+    const key = `${identityOf(stat)} ${wanted}`;
     const known = this.cache.get(key);
     if (known?.ctimeNs === stat.ctimeNs) return { data: Buffer.from(known.data, 'latin1'), now: stat };
     const isSettled = Math.abs(Date.now() - Number(stat.ctimeMs)) > settledAfterMs;
     // A call reads the ACL again after a chmod(2) or chown(2). With the ctime as key, writes could keep it waiting.
     return this.loads.get(`${key} ${stat.mode} ${stat.uid} ${stat.gid}`, () =>
       open(async (fd) => {
-        const data = await (this.source === 'remote' ? this.askRights(fd, ids) : readAcl(fdPath(fd), 'access')).catch(
-          this.fail,
-        );
+        const data = await (typeof wanted === 'string'
+          ? readAcl(fdPath(fd), wanted)
+          : this.askRights(fd, wanted)
+        ).catch(this.fail);
         const found = { data, now: fstatSync(fd, { bigint: true }) };
         if (isSettled && found.now.ctimeNs === stat.ctimeNs) this.remember(key, found);
         return found;

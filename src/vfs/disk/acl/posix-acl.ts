@@ -1,12 +1,10 @@
 // Converts POSIX ACLs from and to extended attributes (linux/posix_acl_xattr.h), and applies them as acl(5) describes.
-import { type AclUser, TreeError } from '../../tree.ts';
+import { type AclUser, type PosixAcl, TreeError } from '../../tree.ts';
 
-const tags = { owner: 1, user: 2, owningGroup: 4, group: 8, mask: 16, other: 32 } as const;
+export const aclTags = { owner: 1, user: 2, owningGroup: 4, group: 8, mask: 16, other: 32 } as const;
 const version = 2;
 const headerBytes = 4;
 const entryBytes = 8;
-
-type PosixAcl = readonly { readonly tag: number; readonly rights: number; readonly id: number }[];
 
 /** Returns undefined for an empty buffer. Throws IO for an unknown format. */
 export function decodeAcl(bytes: Buffer): PosixAcl | undefined {
@@ -44,12 +42,12 @@ function rightsOf(acl: PosixAcl, wanted: number): number | undefined {
  * group.
  */
 export function aclPermits(acl: PosixAcl, gid: number, user: AclUser, wanted: number): boolean {
-  const mask = rightsOf(acl, tags.mask) ?? 0o7;
+  const mask = rightsOf(acl, aclTags.mask) ?? 0o7;
   const grants = ({ rights }: PosixAcl[number]): boolean => (rights & mask & wanted) === wanted;
-  const isForOthers = ((rightsOf(acl, tags.other) ?? 0) & wanted) === wanted;
-  const users = acl.filter(({ tag }) => tag === tags.user);
+  const isForOthers = ((rightsOf(acl, aclTags.other) ?? 0) & wanted) === wanted;
+  const users = acl.filter(({ tag }) => tag === aclTags.user);
   const groups = acl.flatMap((entry) =>
-    entry.tag === tags.owningGroup ? [{ ...entry, id: gid }] : entry.tag === tags.group ? [entry] : [],
+    entry.tag === aclTags.owningGroup ? [{ ...entry, id: gid }] : entry.tag === aclTags.group ? [entry] : [],
   );
   if (user.isAnyone) return isForOthers || [...users, ...groups].some((entry) => entry.id !== 0 && grants(entry));
   const own = users.find(({ id }) => id === user.uid);
@@ -61,18 +59,29 @@ export function aclPermits(acl: PosixAcl, gid: number, user: AclUser, wanted: nu
 /** Returns the permission bits that a default ACL withholds from new objects. */
 export function withheldBy(acl: PosixAcl | undefined): number {
   if (acl === undefined) return 0;
-  const group = rightsOf(acl, tags.mask) ?? rightsOf(acl, tags.owningGroup) ?? 0;
-  return 0o777 & ~(((rightsOf(acl, tags.owner) ?? 0) << 6) | (group << 3) | (rightsOf(acl, tags.other) ?? 0));
+  const group = rightsOf(acl, aclTags.mask) ?? rightsOf(acl, aclTags.owningGroup) ?? 0;
+  return 0o777 & ~(((rightsOf(acl, aclTags.owner) ?? 0) << 6) | (group << 3) | (rightsOf(acl, aclTags.other) ?? 0));
 }
 
-const noId = 0xffff_ffff;
+/** The id of an entry that names no user or group. */
+export const noAclId = 0xffff_ffff;
+
+/** Returns the ACL that says the same as a mode. */
+export function aclOfMode(mode: number): PosixAcl {
+  return [aclTags.owner, aclTags.owningGroup, aclTags.other].map((tag, index) => ({
+    tag,
+    rights: (mode >> (6 - 3 * index)) & 0o7,
+    id: noAclId,
+  }));
+}
+
 /** Withholds nothing, and adds no entry. */
-const noDefaultAcl: PosixAcl = [tags.owner, tags.owningGroup, tags.other].map((tag) => ({ tag, rights: 7, id: noId }));
+const noDefaultAcl = aclOfMode(0o777);
 
 /** Returns the entries that the mode does not show, and that chmod(2) leaves alone. */
 function hiddenEntries(acl: PosixAcl = []): PosixAcl {
-  if (rightsOf(acl, tags.mask) === undefined) return [];
-  return acl.filter(({ tag }) => tag === tags.user || tag === tags.owningGroup || tag === tags.group);
+  if (rightsOf(acl, aclTags.mask) === undefined) return [];
+  return acl.filter(({ tag }) => tag === aclTags.user || tag === aclTags.owningGroup || tag === aclTags.group);
 }
 
 /** Returns true if an object's ACL is what a default ACL gives, apart from the mode. */
@@ -84,6 +93,6 @@ export function isInheritedFrom(acl: PosixAcl | undefined, defaultAcl: PosixAcl 
 export function privateFileAcl(defaultAcl: PosixAcl = noDefaultAcl): PosixAcl {
   const hidden = hiddenEntries(defaultAcl);
   return defaultAcl.map((entry) =>
-    hidden.includes(entry) ? entry : { ...entry, rights: entry.tag === tags.owner ? entry.rights & 0o6 : 0 },
+    hidden.includes(entry) ? entry : { ...entry, rights: entry.tag === aclTags.owner ? entry.rights & 0o6 : 0 },
   );
 }
