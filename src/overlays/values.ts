@@ -97,12 +97,13 @@ function nodesValues(farm: Farm, key: Buffer, hostKey: (node: string) => HostKey
   const trust = trustOf(farm);
   const network = memoized((of: Network) => networkValues(of, trust));
   const profile = memoized((of: Profile) => ({
-    shared: of.shared.map(({ path, access: { readOnly, squash, anonuid, anongid } }) => ({
+    shared: of.shared.map(({ path, tags, access: { readOnly, squash, anonuid, anongid } }) => ({
       path,
       access: readOnly ? 'ro' : 'rw',
       squash,
       anonuid,
       anongid,
+      tags,
       nfsd: nfsdPaths(farm).includes(path),
     })),
     byNfsd: of.shared.map(({ path }) => path).filter((path) => nfsdPaths(farm).includes(path)),

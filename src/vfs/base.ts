@@ -41,8 +41,6 @@ export interface Base {
   object(id: ObjectId): BaseObject | undefined;
   readonly objectCount: number;
   readonly totalBytes: number;
-  /** True if any name has a user or group tag, so users on the same node may see different files. */
-  readonly byUser: boolean;
 }
 
 /** First id for image objects. Ids double as READDIR cookies, where 1 and 2 are reserved for `.` and `..`. */
@@ -70,7 +68,7 @@ export class BaseDirectory {
   }
 
   /** The index that resolves a name to a client's tagged version. */
-  get tags(): Pick<TagIndex<DirectoryEntry>, 'byUser' | 'candidates'> {
+  get tags(): Pick<TagIndex<DirectoryEntry>, 'candidates'> {
     return this.index;
   }
 

@@ -124,7 +124,6 @@ export function* grafting(image: Base, files: readonly OverlayFile[], keepsSecon
     add(parent, objectFromOverlayFile(file, newId(file.path), parent, file.path.slice(slash + 1), time));
     bytes += file.size;
   }
-  let { byUser } = image;
   for (const [id, names] of children) {
     yield;
     const directory = object(id);
@@ -132,7 +131,6 @@ export function* grafting(image: Base, files: readonly OverlayFile[], keepsSecon
     const entries = [...names.values()];
     const links = 2 + entries.filter((entry) => object(entry.id)?.kind === 'directory').length;
     const created = new BaseDirectory(entries);
-    byUser ||= created.tags.byUser;
     const time = shown(directoryTime(directory.mtime, entries), directory.mtime);
     changed.set(id, { ...directory, links, mtime: time, ctime: time, directory: created });
   }
@@ -143,7 +141,6 @@ export function* grafting(image: Base, files: readonly OverlayFile[], keepsSecon
     object,
     objectCount,
     totalBytes: image.totalBytes + bytes,
-    byUser,
     misplaced,
   };
 }

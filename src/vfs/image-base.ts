@@ -84,8 +84,7 @@ export function imageBase(version: string, rootDirectory: string, entries: Itera
   if (cookie > firstOverlayId) throw new Error(`${version} has more than ${firstOverlayId - firstImageId} paths`);
   const rootBytes = Buffer.from(rootDirectory).toString('latin1');
   const table = new Map<ObjectId, BaseObject>(drafts.map((draft) => [draft.id, finish(draft, rootBytes)]));
-  const byUser = [...table.values()].some(({ directory }) => directory?.tags.byUser === true);
-  return { version, root: root.id, object: (id) => table.get(id), objectCount: table.size, totalBytes, byUser };
+  return { version, root: root.id, object: (id) => table.get(id), objectCount: table.size, totalBytes };
 }
 
 /** `holder` is undefined for the root. */

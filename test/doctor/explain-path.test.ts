@@ -181,12 +181,8 @@ describe('farm explain', () => {
     ]);
   });
 
-  it('resolves a path for a given user', () => {
-    expect(why('/etc/who').object?.stored).toBe('etc/who');
-    expect(why('/etc/who').notes).toEqual([
-      'some names have versions for users or groups; use --uid and --gid to see them',
-    ]);
-    expect(why('/etc/who', 'n1', { user: { uid: 5, gids: [] } }).object?.stored).toBe('etc/who$$UID=5$$');
+  it("gives no user a version of her own in a node's root", () => {
+    expect(why('/etc/who', 'n1', { user: { uid: 5, gids: [] } }).object?.stored).toBe('etc/who');
   });
 
   it('follows a path into shared paths, with tagged names where they are allowed', () => {
@@ -233,7 +229,6 @@ describe('farm explain', () => {
       [
         'n1 gets /etc/motd from image debian-13/0123456789ab: etc/motd$$IP=10.11.0.0_24$$',
         '  file, mode 0755, owner 0:0, 27 bytes, FARM/images/debian-13/0123456789ab/root/etc/motd$$IP=10.11.0.0_24$$',
-        '  note: some names have versions for users or groups; use --uid and --gid to see them',
         '  /etc       image  etc                          taken: the only one',
         '  /etc/motd  image  etc/motd$$IP=10.11.0.0_24$$  taken: rank 5, $$IP=a.b.c.d_n$$: the address is in the network, n = 0 to 32; longest prefix first',
         '             image  etc/motd$$CLIENT$$           not taken: rank 10, $$CLIENT$$: every client; another version takes precedence',

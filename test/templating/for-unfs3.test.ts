@@ -247,10 +247,11 @@ describe('a rendered set', () => {
   });
 
   it('per-user versions are refused', () => {
-    expect(() => overlayForUnfs3(own({ 'etc/x$$UID=1$$': 'x' }), clients)).toThrow(
+    expect(() => own({ 'etc/d$$GID=1$$/x': 'x' })).toThrow('works only in /etc/skel');
+    expect(() => overlayForUnfs3(own({ 'etc/skel/x$$UID=1$$': 'x' }), clients)).toThrow(
       'versions for single users or groups',
     );
-    expect(() => overlayForUnfs3(own({ 'etc/x$$HOST=n1$$/y$$GID=1$$': 'x' }), clients)).toThrow(
+    expect(() => overlayForUnfs3(own({ 'etc/skel/x$$HOST=n1$$/y$$GID=1$$': 'x' }), clients)).toThrow(
       'versions for single users or groups',
     );
   });

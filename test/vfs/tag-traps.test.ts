@@ -9,12 +9,10 @@ import { files, imageEntry, noEntry, serveTaggedTree } from '../support/tagged-n
 import { client as n7, temporaryDirectory, testImage } from './fixtures.ts';
 
 describe('ClusterNFS:', () => {
-  it('UID and GID come first, but IP before HOST, as in unfs3', async () => {
-    const all = ['f$$UID=5$$', 'f$$GID=6$$', 'f$$IP=10.11.0.7$$', 'f$$HOST=n7$$', 'f$$CLIENT$$', 'f'];
-    const as5 = { uid: 5, gid: 6, gids: [] };
+  it('IP comes before HOST, as in unfs3', async () => {
+    const all = ['f$$IP=10.11.0.7$$', 'f$$HOST=n7$$', 'f$$CLIENT$$', 'f'];
     for (const [index, best] of all.entries()) {
-      const { get, root, nfs } = serveTaggedTree(files(...all.slice(index)));
-      expect(await get('f', root, nfs.as(as5))).toBe(best);
+      expect(await serveTaggedTree(files(...all.slice(index))).get('f')).toBe(best);
     }
   });
 

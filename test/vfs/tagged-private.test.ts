@@ -2,8 +2,6 @@
 
 import { describe, expect, it } from 'vitest';
 import type { Mac } from '../../src/base/addresses.ts';
-import { runToCompletion } from '../../src/base/steps.ts';
-import { graft } from '../../src/vfs/graft.ts';
 import type { TagClient } from '../../src/vfs/tags/tags.ts';
 import { files, noEntry, serveTaggedTree } from '../support/tagged-node.ts';
 import { client as n7, temporaryDirectory, testImage } from './fixtures.ts';
@@ -78,57 +76,9 @@ describe("a node's changes to tagged names", () => {
   });
 });
 
-describe('versions for users and groups', () => {
-  const layout = files('f$$UID=5$$', 'f$$GID=6$$', 'f');
-  const user = (uid: number, gid: number, gids: readonly number[] = []) => ({ uid, gid, gids });
-
-  it("each user sees their own or their group's version", async () => {
-    const { get, root, nfs } = serveTaggedTree(layout);
-    expect(await get('f', root, nfs.as(user(5, 6)))).toBe('f$$UID=5$$');
-    expect(await get('f', root, nfs.as(user(4, 6)))).toBe('f$$GID=6$$');
-    expect(await get('f', root, nfs.as(user(4, 1, [6])))).toBe('f$$GID=6$$');
-    expect(await get('f', root, nfs.as(user(4, 4)))).toBe('f');
-    expect(await get('f', root, nfs)).toBe('f');
-  });
-
-  it('users can write and remove their versions, and a removed name is removed for the whole node', async () => {
-    const { get, root, nfs, tree } = serveTaggedTree(layout);
-    const as5 = nfs.as(user(5, 5));
-    await tree.change(tree.root, { mode: 0o777 });
-    await tree.change(tree.forUser?.({ uid: 5, gids: [5] }).lookup(tree.root, 'f') ?? 0, { uid: 5 });
-    const { handle = root } = await as5.lookup(root, 'f');
-    await as5.write(handle, 0, Buffer.from('X'));
-    expect([await get('f', root, as5), await get('f')]).toEqual(['X$$UID=5$$', 'f']);
-    expect((await as5.remove(root, 'f')).status).toBe(0);
-    expect([await get('f', root, as5), await get('f')]).toEqual([noEntry, noEntry]);
-  });
-
-  it('a tree without per-user versions has one view for all users', () => {
-    expect(serveTaggedTree(files('f$$HOST=n7$$', 'f')).tree.forUser).toBeUndefined();
-  });
-
-  it('per-user versions in a new overlay appear without remounting', () => {
-    const { tree, store } = serveTaggedTree(files('f'));
-    expect(tree.forUser).toBeUndefined();
-    const bytes = Buffer.from('x');
-    runToCompletion(
-      store.replacingBase(
-        graft(store.base, [
-          { path: 'f$$UID=5$$', mode: 0o644, uid: 0, gid: 0, size: 1, body: { kind: 'bytes', bytes } },
-        ]),
-      ),
-    );
-    const as5 = tree.forUser?.({ uid: 5, gids: [] });
-    expect(as5?.lookup(tree.root, 'f')).not.toBe(tree.lookup(tree.root, 'f'));
-    expect(as5?.generation).toBe(tree.generation);
-  });
-
-  it("many users cannot exhaust the server's memory", () => {
-    const { tree } = serveTaggedTree(layout);
-    const first = tree.forUser?.({ uid: 0, gids: [] });
-    for (let uid = 1; uid < 2000; uid++) tree.forUser?.({ uid, gids: [] });
-    expect(tree.forUser?.({ uid: 0, gids: [] })).not.toBe(first);
-  });
+it("a stored image's versions for users and groups match nobody, since a node caches names for all users", async () => {
+  const { get, root, nfs } = serveTaggedTree(files('f$$UID=5$$', 'f$$GID=6$$', 'f'));
+  expect(await get('f', root, nfs.as({ uid: 5, gid: 6, gids: [] }))).toBe('f');
 });
 
 describe('MAC and GROUP', () => {

@@ -21,7 +21,7 @@ import { sharedLayerObject } from './explain-shared.ts';
 export interface PathQuery {
   readonly node: string;
   readonly path: string;
-  /** The user on the node who opens the path, for tags that name users; undefined for any other user. */
+  /** The user on the node who opens the path, for the tags of a shared path; undefined for any other user. */
   readonly user?: TreeUser;
 }
 
@@ -41,14 +41,13 @@ export interface NodeRoot {
 }
 
 /**
- * Loads a node's root as seen by `user`. Throws `node.unknown`, `disk.missing`, `image.missing`, and image or journal
+ * Loads a node's root. Throws `node.unknown`, `disk.missing`, `image.missing`, and image or journal
  * corruption errors.
  */
 export function nodeRoot(
   directory: string,
   { farm, byName, overlay }: Pick<Published, 'farm' | 'byName' | 'overlay'>,
   name: string,
-  user?: TreeUser,
 ): NodeRoot {
   const node = byName.get(name);
   if (node === undefined) {
@@ -76,17 +75,17 @@ export function nodeRoot(
       `make it with: ${makeImageHint(farm.directory, node.profile.image)}`,
     );
   }
-  const client = { ...tagClient(farm, node), ...(user === undefined ? {} : { user }) };
+  const client = tagClient(farm, node);
   const written = inMemory
     ? emptyPrivateState
-    : readPrivateOver(home, base, tagClient(farm, node), imageHistory(directory, images)).state;
+    : readPrivateOver(home, base, client, imageHistory(directory, images)).state;
   return { node, layers: { base, image, written, client, contents: join(home, 'content') }, version, booted, current };
 }
 
 /** Explains a path. Throws as `nodeRoot` does. */
 export function explainNode(directory: string, published: Published, query: PathQuery): PathExplanation {
-  const { node, layers, version, booted, current } = nodeRoot(directory, published, query.node, query.user);
-  const { base, client } = layers;
+  const { node, layers, version, booted, current } = nodeRoot(directory, published, query.node);
+  const client = { ...layers.client, ...(query.user && { user: query.user }) };
   const root = rootLayerObject(layers);
   const crossing: MountLookup = (path) => {
     const shared = node.profile.shared.find((each) => each.path === `/${path}`);
@@ -102,7 +101,6 @@ export function explainNode(directory: string, published: Published, query: Path
     };
   };
   const why = explainPath(root, Buffer.from(query.path).toString('latin1'), crossing);
-  const byUser = base.byUser && query.user === undefined;
   const mounted = ownMounts.filter((name) =>
     why.components.some(({ path }) => path === name || path.startsWith(`${name}/`)),
   );
@@ -111,7 +109,7 @@ export function explainNode(directory: string, published: Published, query: Path
     path: query.path,
     image: version,
     ...why,
-    notes: notesOf(node, { version, booted, current, byUser, mounted }),
+    notes: notesOf(node, { version, booted, current, mounted }),
   };
 }
 
@@ -119,11 +117,10 @@ interface NoteContext {
   readonly version: string;
   readonly booted: string | undefined;
   readonly current: string | undefined;
-  readonly byUser: boolean;
   readonly mounted: readonly string[];
 }
 
-function notesOf({ profile }: Node, { version, booted, current, byUser, mounted }: NoteContext): readonly string[] {
+function notesOf({ profile }: Node, { version, booted, current, mounted }: NoteContext): readonly string[] {
   return [
     ...(profile.root === 'ram'
       ? ["the node's root is in memory, so this shows what it downloads at boot, without its later changes"]
@@ -135,6 +132,5 @@ function notesOf({ profile }: Node, { version, booted, current, byUser, mounted 
       (name) =>
         `a running node mounts its own file system on ${name}, so it sees other files there than the server has`,
     ),
-    ...(byUser ? ['some names have versions for users or groups; use --uid and --gid to see them'] : []),
   ];
 }

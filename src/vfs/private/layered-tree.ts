@@ -34,9 +34,7 @@ import {
   type Space,
   type Tree,
   TreeError,
-  type TreeUser,
 } from '../tree.ts';
-import { UserViews } from '../user-views.ts';
 import { ChangeClock } from './change-clock.ts';
 import type { Change } from './changes.ts';
 import { type LayeredOptions, LayeredReader } from './layered-reader.ts';
@@ -55,17 +53,11 @@ const linkMax = 65_000;
 export class LayeredTree extends LayeredReader implements Tree {
   /** The size of the last change that the quota has refused. */
   private refusedBytes = 0;
-  private readonly users: UserViews<LayeredTree>;
   private readonly times: ChangeClock;
 
   constructor(options: LayeredOptions) {
     super(options);
     this.times = new ChangeClock(options.clock);
-    this.users = new UserViews((user) => new LayeredTree({ ...options, client: { ...options.client, user } }));
-  }
-
-  get forUser(): ((user: TreeUser) => LayeredTree) | undefined {
-    return this.base.byUser ? (user) => this.users.get(user) : undefined;
   }
 
   get queue(): DiskQueue {

@@ -25,5 +25,17 @@ export function overlayPathError(path: string): string | undefined {
       return `ends in ${tag}, which is not a tag: use HOST, IP, MAC, GROUP, UID or GID with a valid value, or CLIENT`;
     }
   }
-  return undefined;
+  return userVersionError(path);
+}
+
+/**
+ * Returns the error text for a path of a node's root that has a UID or GID tag. A node caches names for all its users,
+ * so it would show one user's version to the others. The server itself resolves those in /etc/skel, for each new home.
+ */
+export function userVersionError(path: string): string | undefined {
+  if (!path.includes('ID=') || path.startsWith('etc/skel/')) return undefined;
+  const kinds = path.split('/').map((part) => parseTaggedName(part)?.tag.kind);
+  return kinds.includes('uid') || kinds.includes('gid')
+    ? 'is a version for a user or group, which works only in /etc/skel and in shared paths'
+    : undefined;
 }

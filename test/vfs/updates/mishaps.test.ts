@@ -67,15 +67,6 @@ it('a discarded file that a tagged version has hidden can be read and removed', 
   expect(node.store.usage).toEqual({ bytes: 0, objects: 0 });
 });
 
-it('a file that only one user has leaves its old name when that user renames it', async () => {
-  node = new TestNode();
-  await node.boot(graft(imageOf({ '/srv': {} }), [overlay('srv/note$$UID=1000$$', 'for one')]));
-  const tree = node.tree.forUser?.({ uid: 1000, gids: [1000] });
-  const directory = node.id('/srv');
-  await tree?.rename(directory, 'note', directory, 'read');
-  expect([...(tree?.entries(directory, 0) ?? [])].map(({ name }) => name)).toEqual(['read']);
-});
-
 describe("reverting a conflict of modes does not give the image's mode to the node's", () => {
   it('program', async () => {
     node = await TestNode.booted({ '/tool': { text: 'image', mode: 0o777 } });
