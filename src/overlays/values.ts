@@ -19,6 +19,7 @@ import { openmosixLines } from '../config/openmosix-setting.ts';
 import { type HostKey, hostKeySeed, hostKeyText, publicPoint } from '../config/ssh-keys.ts';
 import { trustOf } from '../config/trust.ts';
 import type { UserAccount } from '../config/users/accounts.ts';
+import { usersWithPrivateHomes } from '../config/users/private-homes.ts';
 import { firstIdOf } from '../config/users/subordinate-ids.ts';
 import { mergeVars } from '../config/vars.ts';
 import type { RenderContext } from '../templating/scopes.ts';
@@ -107,10 +108,7 @@ function nodesValues(farm: Farm, key: Buffer, hostKey: (node: string) => HostKey
       nfsd: nfsdPaths(farm).includes(path),
     })),
     byNfsd: of.shared.map(({ path }) => path).filter((path) => nfsdPaths(farm).includes(path)),
-    homes: farm.users
-      .filter(({ home, hasLeft }) => !hasLeft && !of.shared.some(({ path }) => isIn(home, path)))
-      .filter(({ home }) => !of.mounts.some(({ name }) => isIn(home, name)))
-      .map(({ home, uid, gid }) => ({ path: home, uid, gid })),
+    homes: usersWithPrivateHomes(farm.users, of).filter(({ hasLeft }) => !hasLeft).map(({ home, uid, gid }) => ({ path: home, uid, gid })),
     openmosix: openmosixLines(of.openmosix),
     ...storageValues(of),
   }));
@@ -169,10 +167,6 @@ function memoized<Key extends object, Value>(make: (key: Key) => Value): (key: K
 function networkValues({ name, subnet, server, router, dhcp }: Network, trust: NodeTrust) {
   const nfsServer = trust.serverAddress({ server });
   return { name, ...subnet, server, nfsServer, dhcp, ...(router === undefined ? {} : { router }) };
-}
-
-function isIn(path: string, directory: string): boolean {
-  return path === directory || path.startsWith(`${directory}/`);
 }
 
 /** Returns the NTP servers of DHCP option 42 (RFC 2132 8.3) in the first list of `options` that has any. */

@@ -138,7 +138,7 @@ async function carryOut(
   const choice: ConflictChoice = {
     ...options,
     next: nextBase(images, node),
-    isChosen: (conflict, root) => isAmong(paths, conflict, root) && outlastsBoot(conflict, root, node),
+    isChosen: (conflict, root) => isAmong(paths, conflict, root) && outlastsBoot(conflict, root, { farm, node }),
   };
   return action === 'keep'
     ? { paths: await keepConflicts(store, choice, clock.now()) }

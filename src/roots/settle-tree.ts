@@ -2,7 +2,8 @@
 import type { Clock } from '../base/clock.ts';
 import { errorMessage } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
-import type { Node } from '../config/farm.ts';
+import type { Farm, Node } from '../config/farm.ts';
+import { usersWithPrivateHomes } from '../config/users/private-homes.ts';
 import { isManaged } from '../overlays/managed/managed-files.ts';
 import type { LayeredTree } from '../vfs/private/layered-tree.ts';
 import type { PrivateStore } from '../vfs/private/private-store.ts';
@@ -11,8 +12,13 @@ import type { TreeConflict } from '../vfs/updates/conflicts.ts';
 import { forgetChanges, keepMore, keptPaths } from '../vfs/updates/forget.ts';
 import { carryOutWaiting } from '../vfs/updates/waiting.ts';
 
-export interface OpenTree {
+/** A node, and the farm whose users may have their homes in its private tree. */
+export interface NodeInFarm {
+  readonly farm: Pick<Farm, 'users'>;
   readonly node: Node;
+}
+
+export interface OpenTree extends NodeInFarm {
   readonly store: PrivateStore;
   readonly tree: LayeredTree;
 }
@@ -22,18 +28,21 @@ const alwaysKept = '/var/lib/farm';
 
 const maxLoggedPaths = 10;
 
-function exceptions({ profile: { forget } }: Node): readonly string[] | undefined {
-  return forget && [alwaysKept, ...forget.except.map((path) => Buffer.from(path).toString('latin1'))];
+/** Returns the paths that a boot keeps; undefined if the node forgets nothing. */
+function exceptions({ farm, node: { profile } }: NodeInFarm): readonly string[] | undefined {
+  if (profile.forget === undefined) return undefined;
+  const homes = usersWithPrivateHomes(farm.users, profile).map(({ home }) => home);
+  return [alwaysKept, ...homes, ...profile.forget.except.map((path) => Buffer.from(path).toString('latin1'))];
 }
 
 /** Never rejects: the node must boot even if the server's disk is full or failing. */
-export async function settleAtBoot({ node, store, tree }: OpenTree, clock: Clock, log: Log): Promise<void> {
+export async function settleAtBoot({ farm, node, store, tree }: OpenTree, clock: Clock, log: Log): Promise<void> {
   const steps = [
     // The node is booting, so its unlinked files are no longer open.
     () => store.leftOpen.removeFrom(tree),
     () => revertAtBoot(node.name, store, clock, log),
     // A revert can fail on a full disk, on which this makes room.
-    () => forgetAtBoot(node, store, clock, log),
+    () => forgetAtBoot({ farm, node }, store, clock, log),
   ];
   for (const step of steps) {
     try {
@@ -45,9 +54,9 @@ export async function settleAtBoot({ node, store, tree }: OpenTree, clock: Clock
   }
 }
 
-export async function forgetAtBoot(node: Node, store: PrivateStore, clock: Clock, log: Log): Promise<void> {
-  const keptIn = await forgetChanges(store, exceptions(node), clock.now());
-  if (keptIn !== undefined) log('info', 'private.set-aside', { node: node.name, directory: keptIn });
+export async function forgetAtBoot(of: NodeInFarm, store: PrivateStore, clock: Clock, log: Log): Promise<void> {
+  const keptIn = await forgetChanges(store, exceptions(of), clock.now());
+  if (keptIn !== undefined) log('info', 'private.set-aside', { node: of.node.name, directory: keptIn });
 }
 
 async function revertAtBoot(node: string, store: PrivateStore, clock: Clock, log: Log): Promise<void> {
@@ -61,13 +70,13 @@ async function revertAtBoot(node: string, store: PrivateStore, clock: Clock, log
 }
 
 /** Call when farm.yaml may have changed under a running node. */
-export function followForget(node: Node, store: PrivateStore): Promise<void> {
-  return keepMore(store, exceptions(node));
+export function followForget(of: NodeInFarm, store: PrivateStore): Promise<void> {
+  return keepMore(store, exceptions(of));
 }
 
 /** Returns false for a conflict that the node's next boot ends. */
-export function outlastsBoot({ parts }: TreeConflict, root: Root, node: Node): boolean {
-  const except = exceptions(node);
+export function outlastsBoot({ parts }: TreeConflict, root: Root, of: NodeInFarm): boolean {
+  const except = exceptions(of);
   const kept = except && keptPaths(root, except);
   return parts.some(
     ({ edit: { path, below } }) =>

@@ -182,7 +182,7 @@ export class NodeViews implements NfsExports {
     const view = this.open.get(node.name);
     if (view === undefined) return;
     this.uncopied.delete(node.name);
-    await settleAtBoot({ ...view, node }, this.clock, this.log);
+    await settleAtBoot({ ...view, farm: this.live.published.farm, node }, this.clock, this.log);
     await this.enforce(node.name, view.store, true);
   }
 
@@ -192,7 +192,7 @@ export class NodeViews implements NfsExports {
       const { farm, byName } = this.live.published;
       const node = byName.get(name);
       if (this.open.get(name)?.store !== store) return;
-      if (node !== undefined) await followForget(node, store).catch((error: unknown) => this.logError(error));
+      if (node !== undefined) await followForget({ farm, node }, store).catch((error: unknown) => this.logError(error));
       const { renderAgain, onKeyReader } = this;
       await enforceManagedFiles(farm, store, this.clock, this.log, { isBoot: atBoot, renderAgain, onKeyReader });
     };
@@ -330,10 +330,12 @@ export class NodeViews implements NfsExports {
     } catch (error) {
       if (!(error instanceof FarmError && error.code === 'private.uncopied')) throw error;
       this.uncopied.add(node.name);
-      const booted = versionOfTree({ farm: this.live.published.farm, images: this.images, clock: this.clock }, node);
+      const { farm } = this.live.published;
+      const booted = versionOfTree({ farm, images: this.images, clock: this.clock }, node);
       const base = booted === undefined ? undefined : this.images.base(booted);
       if (node.profile.forget === undefined || base === undefined) throw error;
-      await forgetAtBoot(node, await this.openView(node, base.version, base, client, true), this.clock, this.log);
+      const store = await this.openView(node, base.version, base, client, true);
+      await forgetAtBoot({ farm, node }, store, this.clock, this.log);
       const view = this.open.get(node.name);
       if (view !== undefined) await view.store.save().finally(() => this.release(view));
       await open();

@@ -30,6 +30,6 @@ export function conflictsInRoot(
   if (base === undefined) return undefined;
   const root = readPrivateOver(directory, base, tagClient(farm, node), imageHistory(farm.directory, images));
   const { conflicts } = runToCompletion(compareWithBase(root));
-  const lasting = conflicts.filter((conflict) => outlastsBoot(conflict, root, node));
+  const lasting = conflicts.filter((conflict) => outlastsBoot(conflict, root, { farm, node }));
   return { root, conflicts: runToCompletion(withWaiting(root, lasting)) };
 }

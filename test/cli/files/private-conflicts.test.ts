@@ -201,10 +201,10 @@ it('with forget, nodes have no conflicts, and boot the image except for the list
 });
 
 it.each([
-  [['forget: true'], 'homes'],
-  [['forget: { except: [/home/] }'], undefined],
-  [['forget: true', 'shared: [/home]'], undefined],
-  [['forget: { except: [/var/log] }', 'root: ram'], 'RAM'],
+  [['forget: true'], undefined],
+  [['root: ram'], 'homes'],
+  [['root: ram', 'shared: [/home]'], undefined],
+  [['forget: { except: [/var/log] }', 'root: ram', 'shared: [/home]'], 'forget.except'],
 ])('doctor on %j warns of %s', (lines, word) => {
   addToProfile(...lines);
   appendFileSync(join(directory, 'farm.yaml'), 'users: { ann: { uid: 1001 } }\n');
