@@ -108,7 +108,9 @@ function nodesValues(farm: Farm, key: Buffer, hostKey: (node: string) => HostKey
       nfsd: nfsdPaths(farm).includes(path),
     })),
     byNfsd: of.shared.map(({ path }) => path).filter((path) => nfsdPaths(farm).includes(path)),
-    homes: usersWithPrivateHomes(farm.users, of).filter(({ hasLeft }) => !hasLeft).map(({ home, uid, gid }) => ({ path: home, uid, gid })),
+    homes: usersWithPrivateHomes(farm.users, of)
+      .filter(({ hasLeft }) => !hasLeft)
+      .map(({ home, uid, gid }) => ({ path: home, uid, gid })),
     openmosix: openmosixLines(of.openmosix),
     ...storageValues(of),
   }));

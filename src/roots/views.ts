@@ -6,7 +6,7 @@
 // A view is a node's open root: its private store over one image version. It is opened at the node's first call, which
 // need not be a MOUNT, since nodes keep their handles across a restart of the server. These events change it:
 //
-//   the node mounts /IMAGE/VERSION   a boot: the view switches to that version, and settle-tree.ts runs
+//   the node mounts /IMAGE/VERSION   a boot, unless the node runs: the view switches version, and settle-tree.ts runs
 //   the farm is published            `renew` puts the new overlays under the private tree
 //   its address, id or tags change   the view is closed, and the next call opens it again
 //   a backup begins                  `hold` freezes the store's files
@@ -87,6 +87,7 @@ export class NodeViews implements NfsExports {
   private readonly privateFiles: OpenFiles;
   private readonly preloads: Preloads;
   private readonly boots = new CallLoads<void>();
+  private readonly rootAnswers = new CallLoads<boolean>();
   private readonly repeats = new Map<string, NodeJS.Timeout>();
   private isClosed = false;
   private readonly fileCache = new FileCache();
@@ -103,6 +104,8 @@ export class NodeViews implements NfsExports {
   renderAgain: () => void = () => {};
   /** Tells `farm serve` that a node boots with an sshd that reads farm's file of keys. */
   onKeyReader: (node: string) => void = () => {};
+  /** Asks `farm serve` whether the node with this address runs, so that its mounts are no boots. */
+  hasRoot: (client: Ipv4) => Promise<boolean> = async () => false;
   private readonly sshdWatch: SshdWatch;
   private readonly sshdTimer = setInterval(() => this.watchSshd(), sshdWatchIntervalMs).unref();
 
@@ -148,7 +151,8 @@ export class NodeViews implements NfsExports {
 
   /**
    * Resolves a mount path. `/` is the root as last booted. `/debian-13/4f2a90cc1b7e` starts a boot of that version,
-   * carrying private files over. `/home` is a shared tree. Longer paths name subdirectories.
+   * carrying private files over; a running node gets only the version that it runs, and nothing changes. `/home` is a
+   * shared tree. Longer paths name subdirectories.
    */
   readonly mount = (client: Ipv4, path: string, port: number): ExportView | undefined => {
     const node = this.live.published.byAddress.get(client);
@@ -167,16 +171,23 @@ export class NodeViews implements NfsExports {
       if (this.callerChecks !== undefined && common.within !== '') return undefined;
       return { owner, tree: this.sharedTree(node, common.shared), access, within: common.within };
     }
+    const within = named === undefined ? path : rest.join('/');
+    return this.mountRoot(node, named, within);
+  };
+
+  /** `named` is the version in the mount's path, if it has one. */
+  private mountRoot(node: Node, named: ImageVersion | undefined, within: string): ExportView | undefined {
+    const isRunning = named !== undefined && this.rootAnswers.get(node.name, () => this.hasRoot(node.address));
     this.work.check(node.name);
+    if (isRunning && named !== (this.lastVersion(node) ?? named)) return undefined;
     const wanted = named ?? this.lastVersion(node) ?? this.images.current(node.profile.image);
-    const isBoot = named !== undefined && rest.length === 0;
+    const isBoot = named !== undefined && within === '' && !isRunning;
     const view = wanted === undefined ? undefined : this.opened(node, wanted, isBoot);
     if (view === undefined) return undefined;
     if (isBoot) this.boots.get(node.name, () => this.work.run(node.name, () => this.settleAtBoot(node)));
-    const within = named === undefined ? path : rest.join('/');
     if (this.callerChecks !== undefined && /[^/]/.test(within)) return undefined;
     return { owner: node.id, tree: view.tree, access: node.profile.rootAccess, within };
-  };
+  }
 
   private async settleAtBoot(node: Node): Promise<void> {
     const view = this.open.get(node.name);

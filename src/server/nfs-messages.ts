@@ -66,6 +66,8 @@ export type ToProcess =
   | { readonly kind: 'ask'; readonly number: number; readonly question: NfsWorkerRequest }
   /** Releases the locks that the client with this address holds. */
   | { readonly kind: 'release'; readonly address: Ipv4; readonly why: string }
+  /** The reply to `ask-root`. */
+  | { readonly kind: 'has-root'; readonly number: number; readonly hasRoot: boolean }
   /** Requests the load on the disks. */
   | { readonly kind: 'disks' }
   | { readonly kind: 'close' };
@@ -77,6 +79,8 @@ export type FromProcess =
   | { readonly kind: 'render' }
   /** The node boots with an sshd that reads farm's file of keys. */
   | { readonly kind: 'key-reader'; readonly node: string }
+  /** Asks whether the node that mounts an image has a root already; the reply carries the same number. */
+  | { readonly kind: 'ask-root'; readonly number: number; readonly client: Ipv4 }
   /** Replaces the earlier list of this process. */
   | { readonly kind: 'obstacles'; readonly obstacles: readonly Obstacle[] }
   /** A reply; `error` is set on failure. */
@@ -87,5 +91,5 @@ export type FromProcess =
       readonly error: string | undefined;
     }
   | { readonly kind: 'log'; readonly level: Level; readonly event: string; readonly fields: Fields }
-  /** An NFS server event. `begins` is true for a mount that marks the start of a new boot. */
+  /** An NFS server event. `begins` is true for the kind of mount with which a boot begins. */
   | { readonly kind: 'observed'; readonly event: NfsEvent; readonly begins: boolean };

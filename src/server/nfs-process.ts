@@ -2,7 +2,7 @@
 
 import { Socket } from 'node:net';
 import { deserialize } from 'node:v8';
-import { ipv4Number } from '../base/addresses.ts';
+import { type Ipv4, ipv4Number } from '../base/addresses.ts';
 import { systemClock } from '../base/clock.ts';
 import { diskReports } from '../base/disk/disk-queue.ts';
 import { errorMessage } from '../base/errors.ts';
@@ -50,6 +50,17 @@ function sendToParent(message: FromProcess): void {
 const log: Log = (level, event, fields = {}) => sendToParent({ kind: 'log', level, event, fields });
 
 const load = new LoadWatch();
+
+/** The mounts that wait for `has-root`, by the number of their question. */
+const rootQuestions = new Map<number, (hasRoot: boolean) => void>();
+let lastRootQuestion = 0;
+
+function askHasRoot(client: Ipv4): Promise<boolean> {
+  const { promise, resolve } = Promise.withResolvers<boolean>();
+  rootQuestions.set(++lastRootQuestion, resolve);
+  sendToParent({ kind: 'ask-root', number: lastRootQuestion, client });
+  return promise;
+}
 
 /** The latest configuration received from `farm serve`. */
 class ReceivedFarm implements FollowedFarm {
@@ -103,6 +114,7 @@ async function start({
   views.setLogins(logins);
   views.renderAgain = () => sendToParent({ kind: 'render' });
   views.onKeyReader = (node) => sendToParent({ kind: 'key-reader', node });
+  views.hasRoot = askHasRoot;
   const observe = (event: NfsEvent) =>
     sendToParent({ kind: 'observed', event, begins: event.kind === 'mounted' && views.isBootMount(event.path) });
   const ring = nfsDoneCalls(directory, index);
@@ -229,6 +241,11 @@ async function handleMessage(message: ToProcess, socket: unknown): Promise<void>
   if (message.kind === 'disks') {
     // This must not wait for a reload, which may be waiting for a disk.
     sendToParent({ kind: 'disks', reports: diskReports(), bottlenecks: load.bottlenecks });
+    return;
+  }
+  if (message.kind === 'has-root') {
+    rootQuestions.get(message.number)?.(message.hasRoot);
+    rootQuestions.delete(message.number);
     return;
   }
   if (message.kind === 'published') {

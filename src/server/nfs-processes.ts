@@ -28,7 +28,7 @@ import { finishWiping, privateTrees } from '../roots/private-directories.ts';
 import { homesPath } from '../users/homes.ts';
 import { collectDiskActivity } from './disk-reports.ts';
 import type { Charge } from './nfs-messages.ts';
-import { type MountObserver, NfsWorker } from './nfs-worker.ts';
+import { type MountCallbacks, NfsWorker } from './nfs-worker.ts';
 
 /** Time for the NFS processes of a killed `farm serve` to exit. */
 const orphanTimeoutMs = 5000;
@@ -42,11 +42,10 @@ export function nfsProcessCount({ nfs, nodes }: Pick<Farm, 'nfs' | 'nodes'>, cpu
   return nfs.processes ?? Math.min(needed, cpus, nfsProcessesMax);
 }
 
-export interface NfsProcessesOptions {
+export interface NfsProcessesOptions extends MountCallbacks {
   readonly live: LiveFarm;
   readonly count: number;
   readonly logins?: Logins | undefined;
-  readonly observe: MountObserver;
   /** A connection or datagram waits for this, and is dropped if it resolves to false. */
   readonly admits: (client: Ipv4) => Promise<boolean>;
   readonly log: Log;
@@ -60,9 +59,9 @@ export class NfsProcesses {
 
   private constructor(options: NfsProcessesOptions) {
     this.options = options;
-    const { live, count, observe, log } = options;
+    const { live, count, observe, hasRoot, log } = options;
     const relays = Array.from({ length: count }, (_, index) => nfsRelay(live.directory, index));
-    this.workers = relays.map((_, index) => new NfsWorker(index, relays, live, observe, log));
+    this.workers = relays.map((_, index) => new NfsWorker(index, relays, live, { observe, hasRoot }, log));
     live.onPublish(({ farm, openmosixMap }) => {
       if (this.isClosed) return;
       const packed = { rest: serialize({ farm, openmosixMap }), overlay: live.packedOverlay() };

@@ -33,8 +33,12 @@ const shutdownTimeoutMs = 10_000;
 /** Connections are queued while the process starts: enough for 2,000 nodes with a root and shared paths. */
 const maxQueuedConnections = 8192;
 
-/** Receives mount events. `begins` is true if the mount starts a client boot. */
-export type MountObserver = (event: NfsEvent, begins: boolean) => void;
+export interface MountCallbacks {
+  /** Receives mount events. `begins` is true for the kind of mount with which a boot begins. */
+  readonly observe: (event: NfsEvent, begins: boolean) => void;
+  /** Returns true if the node with this address runs, so that its mounts are no boots. */
+  readonly hasRoot: (client: Ipv4) => boolean;
+}
 
 type WorkerReply = Pick<Extract<FromProcess, { readonly kind: 'answer' }>, 'answer' | 'error'>;
 
@@ -49,7 +53,7 @@ export class NfsWorker {
   private readonly index: number;
   private readonly relays: readonly string[];
   private readonly live: LiveFarm;
-  private readonly observe: MountObserver;
+  private readonly mounts: MountCallbacks;
   private readonly log: Log;
   private child: ChildProcess | undefined;
   private ready = false;
@@ -62,11 +66,11 @@ export class NfsWorker {
   /** Lock service addresses, restored after a restart. */
   private readonly lockAddresses: Ipv4[] = [];
 
-  constructor(index: number, relays: readonly string[], live: LiveFarm, observe: MountObserver, log: Log) {
+  constructor(index: number, relays: readonly string[], live: LiveFarm, mounts: MountCallbacks, log: Log) {
     this.index = index;
     this.relays = relays;
     this.live = live;
-    this.observe = observe;
+    this.mounts = mounts;
     this.log = log;
     this.relay = new Relay(relays[index] ?? '');
   }
@@ -133,7 +137,9 @@ export class NfsWorker {
     if (message.kind === 'log') {
       const { level, event, fields } = message;
       this.log(level, event, fields);
-    } else if (message.kind === 'observed') this.observe(message.event, message.begins);
+    } else if (message.kind === 'observed') this.mounts.observe(message.event, message.begins);
+    else if (message.kind === 'ask-root')
+      this.send({ kind: 'has-root', number: message.number, hasRoot: this.mounts.hasRoot(message.client) });
     else if (message.kind === 'disks') this.disks.receive(message.reports, message.bottlenecks);
     else if (message.kind === 'obstacles') this.obstacles = message.obstacles;
     else if (message.kind === 'render') void this.live.readNow();

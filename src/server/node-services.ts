@@ -16,11 +16,12 @@ import { removePrivate } from '../roots/private-directories.ts';
 import type { Charge } from './nfs-messages.ts';
 import { holdTrees, NfsProcesses, type NfsProcessesOptions, nfsProcessCount } from './nfs-processes.ts';
 
-export interface NodeServicesOptions extends Pick<NfsProcessesOptions, 'live' | 'admits' | 'log' | 'clock'> {
+export interface NodeServicesOptions
+  extends Pick<NfsProcessesOptions, 'live' | 'admits' | 'hasRoot' | 'log' | 'clock'> {
   readonly servesNfs: boolean;
   readonly logins: () => Logins | undefined;
   /** Receives the NFS events of nodes' roots. */
-  readonly onRootEvent: (event: NfsEvent) => void;
+  readonly onRootEvent: (event: NfsEvent, begins: boolean) => void;
   /** Returns the starters of the features' services. */
   readonly others: () => readonly ((addresses: readonly Ipv4[]) => Promise<Service | undefined>)[];
 }
@@ -116,16 +117,26 @@ export class NodeServices {
   }
 
   private processes(): Promise<NfsProcesses> {
-    const { live, logins, onRootEvent, admits, log, clock } = this.options;
+    const { live, logins, onRootEvent, admits, hasRoot, log, clock } = this.options;
     const observe = (event: NfsEvent, begins: boolean): void => {
+      if (hasRoot(event.client)) return;
       // If another server answers DHCP, the mount is the first sign of a boot.
       if (begins) this.release(event.client);
       // Mounting a shared path is not a boot stage.
-      if (event.kind !== 'mounted' || event.owner < firstSharedOwner) onRootEvent(event);
+      if (event.kind !== 'mounted' || event.owner < firstSharedOwner) onRootEvent(event, begins);
     };
     const count = nfsProcessCount(live.published.farm);
     this.nfs ??= this.closedTrees.run(async () => {
-      this.runningNfs = await NfsProcesses.start({ live, count, logins: logins(), observe, admits, log, clock });
+      this.runningNfs = await NfsProcesses.start({
+        live,
+        count,
+        logins: logins(),
+        observe,
+        admits,
+        hasRoot,
+        log,
+        clock,
+      });
       return this.runningNfs;
     });
     return this.nfs;

@@ -71,6 +71,7 @@ export class ServerState {
       images,
       servesDhcp: only.includes('dhcp'),
       servesBootFiles: only.includes('tftp') && only.includes('http'),
+      servesHttp: only.includes('http'),
       hasLiveTunnel,
       nextVersion: (node) => this.bootVersions.next(node),
     });

@@ -27,3 +27,17 @@ it('the home of a user who came and went since the last boot is set aside, and n
   await node.boot();
   expect([await node.find('/users'), await node.keptVersions('/users/ann/essay')]).toEqual([undefined, ['text']]);
 });
+
+it('a mount of the image on a running node forgets nothing, and one of another version is refused', async () => {
+  const node = await ServedNode.start({ profile });
+  await node.boot();
+  node.hasRoot = true;
+  await node.append('/etc/note', 'text');
+  await node.boot();
+  await node.newImage({ 'etc/new': '' });
+  await expect(node.boot()).rejects.toThrow('refused');
+  expect([await node.read('/etc/note'), await node.read('/etc/new')]).toEqual(['text', undefined]);
+  node.hasRoot = false;
+  await node.boot();
+  expect([await node.read('/etc/note'), await node.read('/etc/new')]).toEqual([undefined, '']);
+});

@@ -168,6 +168,28 @@ describe.each(['full', 'proxy', 'off'])('with dhcp: %s', (mode) => {
     expect(stage()).toBe('leaving');
   });
 
+  it('a node has its root from the first mount after its key until its next key, also through a restart', async () => {
+    const mount = () =>
+      bootTracker.mounted({ kind: 'mounted', client: node.address, path: `/${image}`, owner: 1 }, true);
+    const hasRoot = () => bootTracker.hasRoot(node.address);
+    mount();
+    expect(hasRoot()).toBe(false);
+    for (let boot = 0; boot < 2; boot++) {
+      bootTracker.registeredKey(node, bootKey);
+      await call(signedStage('initramfs', '1'));
+      expect(hasRoot()).toBe(false);
+      mount();
+      await call(signedStage('initramfs', '2'));
+      await restart();
+      expect(hasRoot()).toBe(true);
+    }
+    // The next boot registers no key, so only DHCP can show it.
+    image = 'old/0123456789ab';
+    expect(hasRoot()).toBe(mode !== 'off');
+    dhcp(68);
+    expect(hasRoot()).toBe(false);
+  });
+
   it('an unsigned report gets no commands', async () => {
     await sendSigned(report('up'));
     const outcome = bootTracker.orders.submit(1, ['block'], 1);

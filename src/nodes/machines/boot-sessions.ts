@@ -21,8 +21,8 @@ const sessionSchema = z.object({
   node: z.string(),
   /** True once the booted system has sent a signed report. */
   signed: z.boolean(),
-  /** The key registered by the initramfs, and the uptime in the last /stage call. */
-  boot: z.object({ key: z.string(), uptime: z.number() }).optional(),
+  /** The key registered by the initramfs, the uptime in the last /stage call, and whether the root has been mounted. */
+  boot: z.object({ key: z.string(), uptime: z.number(), mounted: z.boolean().optional() }).optional(),
 });
 type Session = z.infer<typeof sessionSchema>;
 
@@ -43,6 +43,8 @@ export interface BootEnvironment {
   readonly servesDhcp: boolean;
   /** False if `farm serve --only` omits TFTP or HTTP. Default: true. */
   readonly servesBootFiles?: boolean;
+  /** False if it omits HTTP, so that no key can be registered. Default: true. */
+  readonly servesHttp?: boolean;
   /** Looks up a client's MAC address. Default: the kernel's ARP table. */
   readonly neighbourMac?: (address: Ipv4, nic: string) => Mac | undefined;
   /** Returns true while packets come through the node's tunnel. */
@@ -88,6 +90,25 @@ export class BootSessions {
   registersKey(node: Node, image = this.nextVersion(node)): boolean {
     if (image === undefined || this.sessions.get(node.name)?.boot === undefined) return false;
     return this.environment.images.registersKey(image);
+  }
+
+  /** Records that the boot which has registered the node's key has mounted its root. */
+  noteRoot(node: Node): void {
+    const session = this.sessions.get(node.name);
+    if (session?.boot !== undefined) this.store({ ...session, boot: { ...session.boot, mounted: true } });
+  }
+
+  /**
+   * Returns true if the node's latest boot has its root, and the server would have noticed a later one. A mount of an
+   * image is then no boot.
+   */
+  hasRoot(node: Node): boolean {
+    const session = this.sessions.get(node.name);
+    if (session?.signed !== true && session?.boot?.mounted !== true) return false;
+    if (this.environment.servesHttp !== false && this.registersKey(node)) return true;
+    // While a tunnel is alive, DHCP begins no session, and only a new key does.
+    const isDhcpIgnored = this.environment.hasLiveTunnel?.(node.name) === true;
+    return this.seesDhcpOf(node) && (session.boot !== undefined || !isDhcpIgnored);
   }
 
   /** Returns the version that the node gets if it boots now; undefined if its image is not built. */

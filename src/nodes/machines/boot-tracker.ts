@@ -224,8 +224,17 @@ export class BootTracker {
     if (runningStages.includes(stage)) this.overlayAccess.noteRunning(node.name);
   }
 
-  mounted(event: NfsEvent): void {
-    if (event.kind === 'mounted') this.reached(event.client, 'root', `mounted ${event.path}`);
+  /** Returns true if the node with this address runs, so that a mount is no step of a boot. */
+  hasRoot(client: Ipv4): boolean {
+    const node = this.live.published.byAddress.get(client);
+    return node !== undefined && this.sessions.hasRoot(node);
+  }
+
+  /** `isImage` says that the path names an image version. */
+  mounted(event: NfsEvent, isImage = false): void {
+    if (event.kind !== 'mounted') return;
+    const node = this.reached(event.client, 'root', `mounted ${event.path}`);
+    if (node !== undefined && isImage) this.sessions.noteRoot(node);
   }
 
   /** Returns true if a machine is between the first DHCP message of its boot and its kernel. */

@@ -40,6 +40,8 @@ export interface Settings {
 export class ServedNode {
   readonly directory = mkdtempSync(join(tmpdir(), 'farm-managed-'));
   readonly events: string[] = [];
+  /** What `farm serve` answers at a mount of an image. */
+  hasRoot = false;
   private running: { readonly live: LiveFarm; readonly views: NodeViews } | undefined;
   private version = '';
   private unbootedNode = '';
@@ -121,6 +123,7 @@ ${more}\n`,
     const clock = { now: () => 1_800_000_000_000 };
     const views = new NodeViews(live, new Images(directory, live.published.overlay), clock, log);
     views.renderAgain = () => void live.readNow();
+    views.hasRoot = async () => this.hasRoot;
     views.onKeyReader = (node) => void live.noteKeyReader(node);
     this.running = { live, views };
   }
