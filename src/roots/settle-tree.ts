@@ -5,6 +5,7 @@ import type { Log } from '../base/log.ts';
 import type { Farm, Node } from '../config/farm.ts';
 import { usersWithPrivateHomes } from '../config/users/private-homes.ts';
 import { isManaged } from '../overlays/managed/managed-files.ts';
+import type { BootChange } from '../overlays/managed/system-accounts.ts';
 import type { LayeredTree } from '../vfs/private/layered-tree.ts';
 import type { PrivateStore } from '../vfs/private/private-store.ts';
 import { isAtOrBelow, type Root } from '../vfs/private/root.ts';
@@ -35,12 +36,22 @@ function exceptions({ farm, node: { profile } }: NodeInFarm): readonly string[] 
   return [alwaysKept, ...homes, ...profile.forget.except.map((path) => Buffer.from(path).toString('latin1'))];
 }
 
-/** Never rejects: the node must boot even if the server's disk is full or failing. */
-export async function settleAtBoot({ farm, node, store, tree }: OpenTree, clock: Clock, log: Log): Promise<void> {
+/**
+ * Returns the revert or undo that it has carried out. Never rejects: the node must boot even if the server's disk is
+ * full or failing.
+ */
+export async function settleAtBoot(
+  { farm, node, store, tree }: OpenTree,
+  clock: Clock,
+  log: Log,
+): Promise<BootChange | undefined> {
+  let change: BootChange | undefined;
   const steps = [
     // The node is booting, so its unlinked files are no longer open.
     () => store.leftOpen.removeFrom(tree),
-    () => revertAtBoot(node.name, store, clock, log),
+    async () => {
+      change = await revertAtBoot(node.name, store, clock, log);
+    },
     // A revert can fail on a full disk, on which this makes room.
     () => forgetAtBoot({ farm, node }, store, clock, log),
   ];
@@ -52,6 +63,7 @@ export async function settleAtBoot({ farm, node, store, tree }: OpenTree, clock:
       log('error', 'private.unsettled', { node: node.name, error: errorMessage(error), hint });
     }
   }
+  return change;
 }
 
 export async function forgetAtBoot(of: NodeInFarm, store: PrivateStore, clock: Clock, log: Log): Promise<void> {
@@ -59,14 +71,20 @@ export async function forgetAtBoot(of: NodeInFarm, store: PrivateStore, clock: C
   if (keptIn !== undefined) log('info', 'private.set-aside', { node: of.node.name, directory: keptIn });
 }
 
-async function revertAtBoot(node: string, store: PrivateStore, clock: Clock, log: Log): Promise<void> {
+async function revertAtBoot(
+  node: string,
+  store: PrivateStore,
+  clock: Clock,
+  log: Log,
+): Promise<BootChange | undefined> {
   const done = await carryOutWaiting(store, clock.now());
-  if (done === undefined) return;
+  if (done === undefined) return undefined;
   const { action, paths, keptIn: directory } = done;
   const left = Buffer.from(done.left.slice(0, maxLoggedPaths).join(' '), 'latin1').toString();
   if (done.lapses)
     log('warn', 'private.lapsed', { node, action, left, hint: 'repeat the command, and restart the node' });
   else log('info', 'private.reverted', { node, action, count: paths.length, left, directory });
+  return done;
 }
 
 /** Call when farm.yaml may have changed under a running node. */

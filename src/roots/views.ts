@@ -35,7 +35,7 @@ import { mountable, trustOf } from '../config/trust.ts';
 import { imageHistory } from '../image-store/image-history.ts';
 import type { Images, ImageVersion } from '../image-store/images.ts';
 import type { FollowedFarm, Published } from '../overlays/live.ts';
-import { enforceManagedFiles } from '../overlays/managed/managed-files.ts';
+import { type EnforceOptions, enforceManagedFiles } from '../overlays/managed/managed-files.ts';
 import { SshdWatch, sshdWatchIntervalMs } from '../overlays/managed/sshd-watch.ts';
 import { acceptsSourcePort } from '../protocols/nfs/access.ts';
 import type { ExportView, NfsExports, ServedTree } from '../protocols/nfs/exports.ts';
@@ -67,6 +67,8 @@ import { TreeTaskQueue } from './tree-work.ts';
 const holdPollIntervalMs = 1000;
 /** Twice the time for which a node trusts its cache of a file (acregmax in nfs(5)). */
 const cacheLifeMs = 120_000;
+
+type Occasion = Pick<EnforceOptions, 'isBoot' | 'bootChange'>;
 
 interface View {
   readonly node: Node;
@@ -193,23 +195,23 @@ export class NodeViews implements NfsExports {
     const view = this.open.get(node.name);
     if (view === undefined) return;
     this.uncopied.delete(node.name);
-    await settleAtBoot({ ...view, farm: this.live.published.farm, node }, this.clock, this.log);
-    await this.enforce(node.name, view.store, true);
+    const bootChange = await settleAtBoot({ ...view, farm: this.live.published.farm, node }, this.clock, this.log);
+    await this.enforce(node.name, view.store, { isBoot: true, bootChange });
   }
 
   /** Does it again later, since until then the node can write back an old version from its cache. */
-  private enforce(name: string, store: PrivateStore, isBoot = false): Promise<void> {
-    const enforce = async (atBoot = false) => {
+  private enforce(name: string, store: PrivateStore, first?: Occasion): Promise<void> {
+    const enforce = async (occasion: Occasion = { isBoot: false }) => {
       const { farm, byName } = this.live.published;
       const node = byName.get(name);
       if (this.open.get(name)?.store !== store) return;
       if (node !== undefined) await followForget({ farm, node }, store).catch((error: unknown) => this.logError(error));
       const { renderAgain, onKeyReader } = this;
-      await enforceManagedFiles(farm, store, this.clock, this.log, { isBoot: atBoot, renderAgain, onKeyReader });
+      await enforceManagedFiles(farm, store, this.clock, this.log, { ...occasion, renderAgain, onKeyReader });
     };
     clearTimeout(this.repeats.get(name));
     this.repeats.set(name, setTimeout(() => this.isClosed || this.enqueue(name, enforce), cacheLifeMs).unref());
-    return enforce(isBoot);
+    return enforce(first);
   }
 
   private watchSshd(): void {

@@ -17,6 +17,8 @@ const readEntry = objectParser(() => ({
    * the image's system accounts that the node has had.
    */
   given: anyList(anyText),
+  /** For an account file, `given` as it was when a revert took the node's copy, which an undo may bring back. */
+  reverted: optional(anyList(anyText)),
   summary: optional(object({ count: integerIn(0), digest: anyText })),
 }));
 const readRecord = objectParser(() => ({ version: integerIn(1, 1), files: anyList(readEntry.schema) }));

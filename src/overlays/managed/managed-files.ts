@@ -22,7 +22,14 @@ import { type Notice, storeNotices } from './notices.ts';
 import { changedOwnedFiles, isOwned } from './owned-files.ts';
 import { checkRootAccess } from './root-access.ts';
 import { homeKeysPath, lacksSshKeys } from './root-keys.ts';
-import { type AccountFile, missingAccounts, systemAccountFiles, systemNames } from './system-accounts.ts';
+import {
+  type AccountFile,
+  type BootChange,
+  followBootChange,
+  missingAccounts,
+  systemAccountFiles,
+  systemNames,
+} from './system-accounts.ts';
 
 /** Nothing else in these is moved or removed, since PAM's jumps count lines. */
 const pamLines = ['auth', 'password'].flatMap((type) =>
@@ -57,6 +64,7 @@ const storedNotices = new WeakMap<PrivateStore, readonly Notice[]>();
 export interface EnforceOptions {
   /** The node has nothing in its cache, and its sshd has yet to start. */
   readonly isBoot: boolean;
+  readonly bootChange?: BootChange | undefined;
   /** Has the overlays rendered again, since the node now needs the keys in root's home. */
   readonly renderAgain: () => void;
   /** Tells that the node no longer needs the keys there. */
@@ -91,6 +99,7 @@ class Enforcement {
   private readonly log: Log;
   private readonly node: string;
   private readonly isBoot: boolean;
+  private readonly bootChange: BootChange | undefined;
   private readonly renderAgain: () => void;
   private readonly onKeyReader: (node: string) => void;
   private readonly notices: Notice[] = [];
@@ -99,21 +108,29 @@ class Enforcement {
   /** A file that could not be corrected keeps its entry of `last`. */
   private next = new Map<string, GivenEntry>();
 
-  constructor(farm: Farm, files: NodeFiles, log: Log, { isBoot, renderAgain, onKeyReader }: EnforceOptions) {
+  constructor(
+    farm: Farm,
+    files: NodeFiles,
+    log: Log,
+    { isBoot, bootChange, renderAgain, onKeyReader }: EnforceOptions,
+  ) {
     this.farm = farm;
     this.files = files;
     this.log = log;
     this.node = files.client.host;
     this.isBoot = isBoot;
+    this.bootChange = bootChange;
     this.renderAgain = renderAgain;
     this.onKeyReader = onKeyReader;
   }
 
   /** Returns what is left for the administrator to do. */
   async run(): Promise<readonly Notice[]> {
-    const { farm, files, node } = this;
+    const { farm, files, node, bootChange } = this;
+    let stored: LastGiven = new Map();
     await this.attempt('etc', async () => {
-      this.last = await readLastGiven(farm.directory, node);
+      stored = await readLastGiven(farm.directory, node);
+      this.last = bootChange === undefined ? stored : followBootChange(stored, bootChange);
       this.next = new Map(this.last);
     });
     for (const [path, rule] of lineRules) await this.attempt(path, () => this.merge(path, rule));
@@ -124,7 +141,7 @@ class Enforcement {
     await this.attempt('etc/ssh', () => this.checkRootAccess());
     await this.attempt('etc', async () => {
       this.notices.push(...(await correctionNotices(files)));
-      if (!isDeepStrictEqual(this.next, this.last)) this.store(() => storeLastGiven(farm.directory, node, this.next));
+      if (!isDeepStrictEqual(this.next, stored)) this.store(() => storeLastGiven(farm.directory, node, this.next));
     });
     await Promise.race([Promise.all(this.writes), delay(maxWriteWaitMs, undefined, { ref: false })]);
     return [...this.notices];
@@ -243,8 +260,9 @@ class Enforcement {
       }
       const names = systemNames(ofImage.get(file) ?? '', file);
       // A deleted account stays known through images that lack it, and a blocked one stays new.
-      const had = [...(this.last.get(file)?.given ?? []), ...names.filter((name) => !blocked.includes(name))];
-      this.next.set(file, { path: file, given: isUntouched(place) ? names : [...new Set(had)] });
+      const last = this.last.get(file);
+      const had = [...(last?.given ?? []), ...names.filter((name) => !blocked.includes(name))];
+      this.next.set(file, { ...last, path: file, given: isUntouched(place) ? names : [...new Set(had)] });
     }
     if (blocked.length > 0) this.notices.push(blockedNotice(blocked));
   }

@@ -1,5 +1,8 @@
 // Finds the system accounts of the image that a node's own account files lack, so that a new daemon starts there too.
 // Pure.
+import { isAtOrBelow } from '../../vfs/private/root.ts';
+import type { BootPreview } from '../../vfs/updates/waiting.ts';
+import type { LastGiven } from './last-given.ts';
 import { linesOf } from './merge-lines.ts';
 
 export const systemAccountFiles = ['etc/passwd', 'etc/group', 'etc/shadow', 'etc/gshadow'] as const;
@@ -40,6 +43,20 @@ export function systemNames(text: string, file: AccountFile): readonly string[] 
   return entriesOf(new Map([[file, text]]), file)
     .filter((entry) => file.endsWith('shadow') || isSystem(entry))
     .map(({ name }) => name);
+}
+
+/** The revert or undo that a boot has carried out. */
+export type BootChange = Pick<BootPreview, 'action' | 'paths'>;
+
+/** The accounts that the node has had belong to its copy of a file, so they go and return with that copy. */
+export function followBootChange(last: LastGiven, { action, paths }: BootChange): LastGiven {
+  const record = new Map(last);
+  for (const path of systemAccountFiles.filter((file) => paths.some((top) => isAtOrBelow(`/${file}`, top)))) {
+    const entry = last.get(path);
+    if (action === 'undo') record.set(path, { path, given: entry?.reverted ?? [] });
+    else if (entry !== undefined) record.set(path, { ...entry, reverted: entry.given });
+  }
+  return record;
 }
 
 /** `node` has the files as the node sees them. A name that is not new in a file was deleted there, and stays so. */

@@ -156,6 +156,12 @@ ${more}\n`,
     await this.tree(`/test/${this.version}`);
   }
 
+  /** Does what `farm private revert` or `undo` does. */
+  async command(action: 'revert' | 'undo', paths: readonly string[] = []): Promise<void> {
+    const outcome = await this.running?.views.changeTree({ node: 'n1', action, paths, onlyConflicts: false });
+    if (outcome?.refusal !== undefined) throw new Error(outcome.refusal);
+  }
+
   async find(path: string): Promise<ObjectId | undefined> {
     const tree = await this.tree();
     try {

@@ -81,3 +81,31 @@ it('a system account that the node has deleted stays so, also through an image w
     for (const path of paths) expect(await node.read(`/${path}`)).not.toContain('_lldpd');
   }
 });
+
+it.each([
+  ['all four files', paths, 'with'],
+  ['all four files', paths, 'before'],
+  ['passwd', ['etc/passwd'], 'before'],
+  ['the groups', ['etc/group', 'etc/gshadow'], 'with'],
+  ['shadow', ['etc/shadow'], 'with'],
+] as const)('an undone revert of %s gets the new daemon, but not a deleted one (%#)', async (_, reverted, when) => {
+  const deleted = Object.fromEntries(
+    paths.map((path) => [path, daemon[path].replace('_lldpd', 'old').replace(/:10/g, ':20')]),
+  );
+  const own = Object.fromEntries(paths.map((path) => [path, 'own:!:70000:70000:::\n']));
+  const node = await ServedNode.start({});
+  await node.newImage(joined(first, deleted));
+  await node.boot();
+  for (const [path, text] of Object.entries(joined(first, own))) await node.replace(`/${path}`, text);
+  await node.command(
+    'revert',
+    reverted.map((path) => `/${path}`),
+  );
+  if (when === 'before') await node.boot();
+  await node.newImage(joined(first, deleted, daemon));
+  await node.boot();
+  for (const path of reverted) expect(await node.read(`/${path}`)).not.toContain('own');
+  await node.command('undo');
+  await node.boot();
+  for (const path of paths) expect(await node.read(`/${path}`)).toBe(joined(first, own, daemon)[path]);
+});
