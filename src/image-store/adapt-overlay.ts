@@ -42,7 +42,21 @@ export function adaptOverlay(files: Files, root: RootView, isOwn: (file: Overlay
   const replaced = new Set(added.map(({ path }) => path));
   const kept = files.filter(({ path }) => !replaced.has(path) && !isNeedless(path, root));
   const changed = kept.map((file) => (isOwn(file) ? file : changes.reduce((done, change) => change(done), file)));
-  return adaptRootKeys([...changed, ...added], root, isOwn);
+  return adaptRootKeys([...belowImageResolvers(changed, root, isOwn), ...added], root, isOwn);
+}
+
+/**
+ * A network's link to the name servers from DHCP would outrank the image's tagged versions of resolv.conf. The link is
+ * the same in all networks, so it can have the lowest tag instead, unless a version has that already.
+ */
+function belowImageResolvers(files: Files, root: RootView, isOwn: (file: OverlayFile) => boolean): Files {
+  const versions = root.glob('etc/resolv.conf$$*$$');
+  if (versions.length === 0) return files;
+  const isLink = (file: OverlayFile) => !isOwn(file) && file.path.startsWith('etc/resolv.conf$$IP=');
+  const link = files.find(isLink);
+  const rest = files.filter((file) => !isLink(file));
+  const path = 'etc/resolv.conf$$CLIENT$$';
+  return link === undefined || versions.includes(path) ? rest : [...rest, { ...link, path }];
 }
 
 /** The native module for musl would only take up memory on the other nodes with `root: ram`. */

@@ -5,6 +5,8 @@ import { hasProgram } from '../image/distros/traits.ts';
 import {
   farmKeysPath,
   farmKeysSetting,
+  farmKeysVersion,
+  homeKeysPath,
   overlayFileText,
   withHomeKeys,
   withText,
@@ -17,6 +19,7 @@ import {
   sshdMainFiles,
 } from '../overlays/managed/sshd-config.ts';
 import type { OverlayFile } from '../vfs/graft.ts';
+import { parseTaggedName } from '../vfs/tags/tags.ts';
 
 type Files = readonly OverlayFile[];
 
@@ -32,17 +35,32 @@ export function adaptRootKeys(files: Files, root: RootView, isOwn: (file: Overla
     !needsHomeKeys(root) &&
     [...logins.values()].every((login) => login === undefined || !farmKeysObstacle(login, (path) => above(root, path)));
   const paths = new Set(files.map(({ path }) => path));
-  return (isRead ? files : withHomeKeys(files)).flatMap((file) => {
-    if (isOwn(file)) return [file];
-    if (file.path !== farmKeysSetting && !sshdMainFiles.includes(file.path)) return [file];
-    const plain = withKeyFiles(file, logins.get(''));
-    if (file.path !== farmKeysSetting) return [plain];
-    const tagged = [...logins].map(([tag, login]) => ({ ...withKeyFiles(file, login), path: `${file.path}${tag}` }));
-    return [
-      plain,
-      ...tagged.filter((each) => !paths.has(each.path) && overlayFileText(each) !== overlayFileText(plain)),
-    ];
-  });
+  const closed = paths.has(farmKeysPath) ? imageHomeTags(root).map((tag) => farmKeysVersion(tag, undefined)) : [];
+  return [...(isRead ? files : withHomeKeys(files)), ...closed.filter(({ path }) => !paths.has(path))].flatMap(
+    (file) => {
+      if (isOwn(file)) return [file];
+      if (file.path !== farmKeysSetting && !sshdMainFiles.includes(file.path)) return [file];
+      const plain = withKeyFiles(file, logins.get(''));
+      if (file.path !== farmKeysSetting) return [plain];
+      const tagged = [...logins].map(([tag, login]) => ({ ...withKeyFiles(file, login), path: `${file.path}${tag}` }));
+      return [
+        plain,
+        ...tagged.filter((each) => !paths.has(each.path) && overlayFileText(each) !== overlayFileText(plain)),
+      ];
+    },
+  );
+}
+
+/** Returns the tags of the image's versions of authorized_keys and its directories, whose nodes get no `ssh_keys`. */
+function imageHomeTags(root: RootView): readonly string[] {
+  const names = homeKeysPath.split('/');
+  const tags = names.flatMap((plain, depth) =>
+    root
+      .names(names.slice(0, depth).join('/'))
+      .filter((name) => parseTaggedName(name)?.plain === plain)
+      .map((name) => name.slice(plain.length)),
+  );
+  return [...new Set(tags)];
 }
 
 /** Dropbear reads only the home. OpenSSH 8.2 and 8.3 can ignore a Match block in an included file (its bug 3122). */

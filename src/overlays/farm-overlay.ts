@@ -97,7 +97,7 @@ export function renderFarmOverlay(options: FarmOverlayOptions): FarmOverlay {
   }
   const combined = combineOverlays(farm, builtin.values(), own.values());
   const homeKeyNodes = nodesNeedingHomeKeys(directory, farm);
-  placeRootKeys(combined.files, farm.sshKeys, (file) => isOwnFile(directory, file), homeKeyNodes.length > 0);
+  placeRootKeys(combined.files, farm, (file) => isOwnFile(directory, file), homeKeyNodes.length > 0);
   const sorted = sortedFiles(combined.files);
   for (const fault of ownerProblems(farm, sorted)) if (!faults.has(fault.file)) faults.set(fault.file, fault);
   return {

@@ -5,6 +5,7 @@ import { type Farm, type Node, tagClient } from '../config/farm.ts';
 import type { OverlayFile } from '../vfs/graft.ts';
 import { TagIndex } from '../vfs/tags/tag-index.ts';
 import { parseTaggedName } from '../vfs/tags/tags.ts';
+import { lookupAt } from './overlay-lookup.ts';
 
 /** These files get the lines of both. Each pattern finds what a line sets: a mount point, or a key. */
 const mergedFiles: ReadonlyMap<string, RegExp> = new Map([
@@ -38,14 +39,29 @@ export function combineOverlays(
       if (chosen !== undefined) files.set(chosen.path, chosen);
       if (warning !== undefined && !warnings.has(rival.origin))
         warnings.set(rival.origin, `${rival.origin}: ${warning}`);
-    } else if (!files.has(file.path) && !(tag.startsWith('IP=') && hidesAny(rivals))) files.set(file.path, file);
+    } else if (!files.has(file.path)) {
+      for (const each of besideRivals(farm, file, path, rivals)) files.set(each.path, each);
+    }
   }
   return { files, warnings: [...warnings.values()] };
 }
 
-/** A network's version of a file would hide those for all nodes and for a group. */
-function hidesAny(versions: TagIndex<OverlayFile> | undefined): boolean {
-  return [...(versions?.raw.keys() ?? [])].some((name) => !/\$\$(HOST|IP|MAC)=/.test(name));
+/**
+ * A network's version outranks most tags. If one of its nodes has a version of the farm's, the built-in one goes by
+ * name to each of the others.
+ */
+function besideRivals(
+  farm: Farm,
+  builtin: OverlayFile,
+  path: string,
+  rivals: TagIndex<OverlayFile> | undefined,
+): readonly OverlayFile[] {
+  if (rivals === undefined || !builtin.path.startsWith(`${path}$$IP=`)) return [builtin];
+  const ofNetwork = lookupAt([builtin], path);
+  const clients = farm.nodes.map((node) => tagClient(farm, node)).filter((client) => ofNetwork(client) !== undefined);
+  const others = clients.filter((client) => rivals.resolve(nameOf(path), client) === undefined);
+  if (others.length > 0 && others.length === clients.length) return [builtin];
+  return others.map(({ host }) => ({ ...builtin, path: `${path}$$HOST=${host}$$` }));
 }
 
 /** A built-in file for one node, such as its host name or key, gives way only to a file for that same node. */

@@ -74,6 +74,14 @@ it("names the server by its address in the node's network, unless the farm has i
   expect(site({ hosts: 'own\n' }).n9('hosts')).toBe('own\n');
 });
 
+it.each(['$$HOST=n9$$', '$$HOST=n9*$$', '$$IP=10.12.0.0_16$$'])("lets hosts%s win over its network's", (tag) => {
+  expect(site({ [`hosts${tag}`]: 'own\n' }).n9('hosts')).toBe('own\n');
+});
+
+it("leaves a network's hosts to its nodes if the farm's own is for others", () => {
+  expect(site({ 'hosts$$GROUP=gpu$$': 'own\n' }).n9('hosts')).toMatch(/^10.12.0.1\track-server/m);
+});
+
 it('starts systemd-networkd only on the nodes that need it', () => {
   const mask = 'systemd/system/systemd-networkd.service';
   const wanted = 'systemd/system/multi-user.target.wants/farm-network.service';

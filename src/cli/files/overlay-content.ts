@@ -97,7 +97,7 @@ function nodeRenderer(
       const { files } = combineOverlays(farm, render(false), render(true));
       placeRootKeys(
         files,
-        farm.sshKeys,
+        farm,
         (file) => isOwnFile(directory, file),
         nodesNeedingHomeKeys(directory, farm).length > 0,
       );

@@ -19,7 +19,7 @@ import { makeImage } from '../../support/made-image.ts';
 
 const builtin = fileURLToPath(new URL('../../../templates/root', import.meta.url));
 /** The other templates would only take time. */
-const usedTemplates = /^(\/etc(\/farm(\/users.*)?|\/(fstab|hosts|pam\.d|ssh|sub[ug]id|userdb).*)?|\/root.*)?$/;
+const usedTemplates = /^(\/etc(\/farm(\/users.*)?|\/(fstab|hosts|pam\.d|resolv|ssh|sub[ug]id|userdb).*)?|\/root.*)?$/;
 
 /** Returns a public key that farm.yaml accepts. */
 export function publicKey(name: string): string {
@@ -35,6 +35,8 @@ export interface Settings {
   readonly profile?: string;
   readonly more?: string;
   readonly otherNodes?: string;
+  /** More keys of the network. */
+  readonly network?: string;
 }
 
 export class ServedNode {
@@ -96,12 +98,19 @@ export class ServedNode {
   }
 
   /** Writes farm.yaml, and has a running server read it. */
-  async configure({ keys = ['boss'], keyLines, profile = '', more = '', otherNodes = '' }: Settings): Promise<void> {
+  async configure({
+    keys = ['boss'],
+    keyLines,
+    profile = '',
+    more = '',
+    otherNodes = '',
+    network = '',
+  }: Settings): Promise<void> {
     this.onServer(
       'farm.yaml',
       `name: lab
 sealed: false
-networks: { main: { interface: eth1, address: 10.11.0.1/24 } }
+networks: { main: { interface: eth1, address: 10.11.0.1/24, ${network} } }
 ssh_keys: ${JSON.stringify(keyLines ?? keys.map(publicKey))}
 profiles: { default: { image: test, ${profile} } }
 nodes: { n1: { id: 1, mac: "52:54:00:12:34:56", ip: 10.11.0.10 }, ${this.unbootedNode}${otherNodes} }
