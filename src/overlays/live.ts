@@ -181,7 +181,7 @@ export class LiveFarm {
     if (switched !== undefined)
       throw new FarmError(
         'config.switch',
-        `${switched} changes its server only when farm serve starts`,
+        `${switched} changes its server only with farm unit --install`,
         'switch the nodes off, and run: farm unit --install',
       );
     for (const [path, isByNfsd] of servers) this.isByNfsd.set(path, isByNfsd);
@@ -270,6 +270,21 @@ export class LiveFarm {
   private keepTrust(): void {
     this.trust = this.current.farm.trust;
     if (this.options.keepsHistory === true) recordTrust(this.directory, this.trust);
+  }
+
+  /**
+   * Publishes the farm with these paths for nfsd, and rejects farm.yaml until it has them too. Call it before NFS
+   * starts. Throws `FarmError` if farm.yaml has become invalid.
+   */
+  async keepNfsdPaths(paths: readonly string[]): Promise<void> {
+    const { readAgain = readFarm } = this.options;
+    this.current = this.applyReading(await readAgain({ ...this.nextRequest(), nfsdPaths: paths }));
+    // A rejected file cannot change the policy either.
+    this.trustInFile = this.current.farm.trust;
+    this.isByNfsd.clear();
+    this.keepServers(this.current.farm);
+    for (const listener of this.listeners) listener(this.current);
+    await this.readNow();
   }
 
   /** Resolves once all changes detected so far are published or rejected. */

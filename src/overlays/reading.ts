@@ -21,6 +21,8 @@ export interface FarmReadRequest {
   readonly key: Buffer;
   /** Overrides the trust policy of farm.yaml. */
   readonly trust?: string | undefined;
+  /** Overrides `nfsd` of farm.yaml. */
+  readonly nfsdPaths?: readonly string[];
   /** True for the server, which keeps the history of accounts. */
   readonly keepsHistory?: boolean | undefined;
   /** The last good version of each overlay file, by its path. */
@@ -41,7 +43,8 @@ export interface FarmReading extends FarmOverlay {
 export function readFarm(request: FarmReadRequest): FarmReading {
   const { directory, builtinOverlays, accounts, key, trust, before, keepsHistory = false } = request;
   const loaded = loadFarm(directory);
-  const written = { ...loaded, trust: trust ?? loaded.trust };
+  const nfs = request.nfsdPaths === undefined ? loaded.nfs : { ...loaded.nfs, nfsdPaths: request.nfsdPaths };
+  const written = { ...loaded, nfs, trust: trust ?? loaded.trust };
   const found = readServerAccounts(written, accounts);
   const merged = found === undefined ? written : withServerAccounts(written, found);
   const { farm, heirs, warnings: historyWarnings } = followEdits(merged, keepsHistory);

@@ -67,7 +67,7 @@ function pendingSwitch(farm: Farm): readonly Finding[] {
     const plan = unlessError(['EACCES'], () => readPlan(farm.directory));
     const paths = plan === undefined ? [] : switchedPaths(plan, nfsdPaths(farm));
     if (paths.length === 0) return [];
-    const message = `${paths.join(', ')} changes its server only when farm serve starts; until then, no edit of farm.yaml applies`;
+    const message = `${paths.join(', ')} changes its server only with farm unit --install; until then, no edit of farm.yaml applies`;
     return [{ check, state: 'warn', message, hint: 'switch the nodes off, and run: farm unit --install' }];
   } catch (error) {
     if (!(error instanceof FarmError)) throw error;

@@ -17,13 +17,28 @@ import { asyncPaths } from '../../config/shared.ts';
 import { trustOf } from '../../config/trust.ts';
 import { runInWorker } from '../../host/workers/run-in-worker.ts';
 import { Images } from '../../image-store/images.ts';
-import type { FollowedFarm } from '../../overlays/live.ts';
+import type { FollowedFarm, LiveFarm } from '../../overlays/live.ts';
 import { pathObstacle } from './obstacles.ts';
 import { claimedPaths, emptyPlan, type Plan, readPlan, switchedPaths, writePlan } from './plan.ts';
+import { pathsToKeep } from './switch.ts';
 
 const releaseTimeoutMs = 60_000;
 const releasePollMs = 100;
 const retryIntervalMs = 5000;
+
+/** Leaves each path with the server that it had before this start, unless a switch was asked for. */
+export async function keepServers(live: LiveFarm, hasUnit: boolean): Promise<void> {
+  let plan: Plan;
+  try {
+    plan = readPlan(live.directory);
+  } catch (error) {
+    // Only farm.yaml is left to go by, and `takePathsBack` reports the damage.
+    if (hasCode(error, ['nfsd.damaged'])) return;
+    throw error;
+  }
+  const kept = pathsToKeep(live.published.farm, plan, hasUnit);
+  if (kept !== undefined) await live.keepNfsdPaths(kept);
+}
 
 /**
  * Resolves once nfsd serves no path but those that `farm` gives it, with the paths that have changed their server.

@@ -5,7 +5,8 @@ import type { FarmStatus } from '../../nodes/machines/status.ts';
 import { disruptionCheck } from '../../nodes/machines/status-response.ts';
 import type { FeatureServer } from '../../server/feature-server.ts';
 import { runDirectory } from './plan.ts';
-import { Planner, takePathsBack } from './planner.ts';
+import { keepServers, Planner, takePathsBack } from './planner.ts';
+import { endConsent } from './switch.ts';
 import { isInstalledFor } from './units.ts';
 
 /** Paths that have changed their server when this one started. */
@@ -27,12 +28,14 @@ export const server: FeatureServer = {
     const lacksUnit = () => nfsdPaths(live.published.farm).length > 0 && !isInstalledFor(live.directory);
     return {
       async prepare() {
+        await keepServers(live, isInstalledFor(live.directory));
         switched = { paths: await takePathsBack(live.published.farm, runDirectory, log), at: clock.now() };
       },
       async start() {
         if (lacksUnit()) log('error', 'nfsd.failed', { error: uninstalled.reason, hint: uninstalled.hint });
         planner = new Planner(live, log);
         await planner.start();
+        endConsent(live.directory);
         return planner;
       },
       obstacles: () => planner?.obstacles ?? [],

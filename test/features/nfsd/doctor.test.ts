@@ -22,7 +22,7 @@ const fit: Host = {
   isWholeFileSystem: () => true,
 };
 const serves = 'ok: nfsd serves /home on port 2050';
-const pending = expect.stringMatching(/^warn: \/home changes its server only when farm serve starts/);
+const pending = expect.stringMatching(/^warn: \/home changes its server only with farm unit --install/);
 
 let directory: string;
 beforeEach(() => {

@@ -26,14 +26,16 @@ import { type Log, silentLog } from '../../../src/base/log.ts';
 import { builtinOverlays } from '../../../src/cli/package.ts';
 import { parseFarm } from '../../../src/config/config.ts';
 import { controlSocket } from '../../../src/config/directory.ts';
+import { nfsdPaths } from '../../../src/config/farm.ts';
 import { sharedOwner } from '../../../src/config/shared.ts';
 import { nfsdCommand } from '../../../src/features/nfsd/commands/nfsd.ts';
 import { Exporter } from '../../../src/features/nfsd/exporter.ts';
 import { exportsText } from '../../../src/features/nfsd/exports.ts';
 import { type Machine, machineObstacle } from '../../../src/features/nfsd/obstacles.ts';
 import { pathsOf, planFile, readPlan, writeClaim } from '../../../src/features/nfsd/plan.ts';
-import { Planner, takePathsBack } from '../../../src/features/nfsd/planner.ts';
+import { keepServers, Planner, takePathsBack } from '../../../src/features/nfsd/planner.ts';
 import { server } from '../../../src/features/nfsd/server.ts';
+import { giveConsent } from '../../../src/features/nfsd/switch.ts';
 import { standbyFile } from '../../../src/features/standby/records.ts';
 import { prepareStandby } from '../../../src/features/standby/sync.ts';
 import { Images } from '../../../src/image-store/images.ts';
@@ -264,7 +266,7 @@ describe('a switch', () => {
     const { published } = live;
     await edit(`${plain}\n${after}`);
     expect(live.published).toBe(published);
-    expect(errors).toEqual(['/home changes its server only when farm serve starts']);
+    expect(errors).toEqual(['/home changes its server only with farm unit --install']);
     await edit(`${plain}\n${before}`);
     expect(live.isRejected).toBe(false);
   });
@@ -275,6 +277,47 @@ describe('a switch', () => {
     expect(live.isRejected).toBe(false);
     await edit(plain);
     expect(live.isRejected).toBe(true);
+  });
+
+  /** Returns a server that starts after /home was in use with `before`, and farm.yaml was changed to `after`. */
+  async function restarted(
+    before: string,
+    after: string,
+    { hasUnit = true, consent }: { hasUnit?: boolean; consent?: string } = {},
+  ): Promise<LiveFarm> {
+    const { directory, live, plan, edit } = served(before);
+    await (await plan()).close();
+    const views = new NodeViews(live, new Images(directory, []), systemClock, silentLog);
+    await whenReady(() => views.mount(ipv4('10.11.0.11'), '/home', 700));
+    await views.close();
+    await edit(`${plain}\n${after}`);
+    if (consent !== undefined) giveConsent(parseFarm(`${plain}\n${consent}`, directory));
+    const next = new LiveFarm({ directory, builtinOverlays: [], programFiles: [], log: silentLog, keepsHistory: true });
+    await keepServers(next, hasUnit);
+    return next;
+  }
+  const stateOf = (live: LiveFarm) => [nfsdPaths(live.published.farm), live.isRejected];
+
+  it.each([
+    ['', homeByNfsd, []],
+    [homeByNfsd, '', ['/home']],
+  ])('from %j to %j is not made by a restart, and can still be undone', async (before, after, paths) => {
+    const live = await restarted(before, after);
+    expect(stateOf(live)).toEqual([paths, true]);
+    makeSmallFarm(live.directory, [plain, before]);
+    await live.reload();
+    expect(stateOf(live)).toEqual([paths, false]);
+  });
+
+  it('is made by a start that farm unit --install has allowed for the same paths', async () => {
+    expect(stateOf(await restarted('', homeByNfsd, { consent: homeByNfsd }))).toEqual([['/home'], false]);
+    expect(stateOf(await restarted(homeByNfsd, '', { consent: '' }))).toEqual([[], false]);
+    expect(stateOf(await restarted('', homeByNfsd, { consent: 'nfsd: [/opt]' }))).toEqual([[], true]);
+  });
+
+  it('needs no consent for a path that no node can have mounted', async () => {
+    expect(stateOf(await restarted('', 'nfsd: [/opt]'))).toEqual([['/opt'], false]);
+    expect(stateOf(await restarted(homeByNfsd, '', { hasUnit: false }))).toEqual([[], false]);
   });
 
   it('back keeps the server from starting until nfsd has given the path up', async () => {

@@ -1,12 +1,15 @@
 // Checks before `farm unit --install` that nfsd can run, and that no running node loses its mount of a shared path.
 
+import { existsSync } from 'node:fs';
 import { unlessError } from '../../../base/errors.ts';
 import { forceOption, refuseIfRunning } from '../../../cli/nodes/disruption-guard.ts';
 import { farmOfUnits } from '../../../cli/server/unit.ts';
+import { stateDirectory } from '../../../config/directory.ts';
 import { nfsdPaths } from '../../../config/farm.ts';
 import type { Extension } from '../../../feature.ts';
 import { examineMachine, machineObstacle, pathObstacle } from '../obstacles.ts';
 import { readPlan, switchedPaths } from '../plan.ts';
+import { endConsent, giveConsent } from '../switch.ts';
 
 export const extendUnit: Extension = (command) => {
   command.option(forceOption[0], 'with --install: switch a path to or from nfsd even if nodes are running');
@@ -29,5 +32,9 @@ export const extendUnit: Extension = (command) => {
         : [{ node, cause: '`nfsd` changes', effect: `loses ${lost.join(', ')}`, losesFiles: true }];
     });
     await refuseIfRunning(farm.directory, affected, force === true);
+    if (switched.length === 0 || !existsSync(stateDirectory(farm.directory))) return;
+    giveConsent(farm);
+    // If the installation fails, nodes may run again by the next restart.
+    process.once('exit', () => endConsent(farm.directory));
   });
 };
