@@ -180,6 +180,8 @@ export interface Farm {
   readonly tls: Tls | undefined;
   /** Server group whose members may use passwords in the web UI; undefined for tokens only. */
   readonly pageGroup: string | undefined;
+  /** The addresses outside the farm's networks that may see its state without a login. */
+  readonly pageViewers: readonly Cidr[];
   /** `largestBlock` is in bytes; if undefined, blocks fit the interface's MTU. */
   readonly tftp: { readonly singlePort: boolean; readonly largestBlock: number | undefined };
   readonly nfs: {

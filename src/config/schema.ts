@@ -271,7 +271,13 @@ const tlsSchema = z
     ({ certificate, key }) => (certificate === undefined) === (key === undefined),
     'expected both `certificate` and `key`, or neither: then farm makes them',
   );
-const pageSchema = z.strictObject({ group: z.string().min(1).optional() });
+const viewerSchema = z
+  .string()
+  .transform(
+    (text, context) =>
+      parseCidr(text) ?? parseCidr(`${text}/32`) ?? issue(context, 'an IPv4 address, or a network such as 192.0.2.0/24'),
+  );
+const pageSchema = z.strictObject({ group: z.string().min(1).optional(), viewers: z.array(viewerSchema).optional() });
 const tftpSchema = z.strictObject({
   single_port: z.boolean().default(false),
   // RFC 2348 allows 8 to 65464. By default, blocks fit the interface's MTU.

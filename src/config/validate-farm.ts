@@ -87,6 +87,7 @@ export function validateFarm(
     tls:
       tls === undefined ? undefined : { certificate: pemPath(tls.certificate), key: pemPath(tls.key), port: tls.port },
     pageGroup: data.page?.group,
+    pageViewers: data.page?.viewers ?? [],
     tftp: { singlePort: data.tftp.single_port, largestBlock: data.tftp.largest_block },
     nfs: { processes: data.nfs.processes },
     upload: upload === undefined ? undefined : { limitBytes: upload.limit, replace: upload.replace },

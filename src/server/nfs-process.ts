@@ -8,6 +8,7 @@ import { diskReports } from '../base/disk/disk-queue.ts';
 import { errorMessage } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import { runCooperatively } from '../base/steps.ts';
+import { isInsider } from '../config/addresses/insiders.ts';
 import { nfsDoneCalls } from '../config/directory.ts';
 import { nfsProcessesMax } from '../config/farm.ts';
 import { loadTrustPolicies, useFeatures } from '../config/features.ts';
@@ -188,7 +189,7 @@ async function start({
 
 async function handleRequest(
   question: NfsWorkerRequest,
-  { views, places, locks, lockServers }: Running,
+  { farm, views, places, locks, lockServers }: Running,
 ): Promise<NfsWorkerAnswer> {
   if (question.kind === 'wipe') places.refuseIfReplaced(question.node);
   if (question.kind === 'hold') places.refuseIfReplaced();
@@ -215,7 +216,13 @@ async function handleRequest(
   }
   if (locks === undefined) throw new Error('this process has no locks');
   // Require a privileged port, or any program on a node could release other programs' locks.
-  const server = await startLockServer({ locks, address: question.address, privileged: true, log });
+  const server = await startLockServer({
+    locks,
+    address: question.address,
+    privileged: true,
+    admits: (client) => isInsider(farm.published.farm, client),
+    log,
+  });
   lockServers.push(server);
   return { sockets: server.sockets, mappings: server.mappings };
 }

@@ -10,6 +10,7 @@ import { FarmError } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import { isListening } from '../base/network/unix-socket.ts';
 import type { Service } from '../base/service.ts';
+import { isInsider } from '../config/addresses/insiders.ts';
 import { nfsRelay } from '../config/directory.ts';
 import type { DiskActivity } from '../config/disks/activity.ts';
 import type { Obstacle } from '../config/disks/obstacle.ts';
@@ -86,7 +87,7 @@ export class NfsProcesses {
 
   /** Serves NFS, MOUNT, locks and the port mapper on one address, by TCP and UDP. */
   async serve(address: Ipv4): Promise<Service> {
-    const { log, clock } = this.options;
+    const { live, log, clock } = this.options;
     const server = createServer({ pauseOnConnect: true }, (socket) => void this.handOver(socket));
     const closers: (() => Promise<void>)[] = [];
     const sockets: string[] = [];
@@ -106,6 +107,7 @@ export class NfsProcesses {
       const mapper = await startPortmap({
         address,
         mappings: [...mappingsOf(nfsVersions, transports, port), ...locks.mappings],
+        admits: (client) => isInsider(live.published.farm, client),
         log,
         clock,
       });

@@ -5,10 +5,12 @@ import type { Ipv4 } from '../base/addresses.ts';
 import type { Clock } from '../base/clock.ts';
 import { errorMessage, FarmError } from '../base/errors.ts';
 import { readJson } from '../base/json/read.ts';
+import { outsiderRefusal } from '../boot/http/outsider.ts';
 import type { HttpResponse } from '../boot/http/responses.ts';
 import type { HttpRequest, HttpRoutes } from '../boot/http/server.ts';
 import { menuRequest } from '../boot/search-order.ts';
 import { reportPath } from '../cluster/messages/server/report.ts';
+import { isInsider, mayViewFarm } from '../config/addresses/insiders.ts';
 import { diskActivityPath } from '../config/disks/activity.ts';
 import { hostLabelPattern } from '../config/farm.ts';
 import type { Images } from '../image-store/images.ts';
@@ -65,7 +67,10 @@ export function farmRoutes(parts: RouteParts): FarmRoutes {
   const byName = (request: HttpRequest): HttpResponse | undefined => {
     // Only the control socket has no client.
     const reader = request.client === undefined ? 'administrator' : 'anonymous';
-    if (request.path === '/status') return { kind: 'json', value: status(reader) };
+    if (request.path === '/status')
+      return mayViewFarm(live.published.farm, request.client)
+        ? { kind: 'json', value: status(reader) }
+        : outsiderRefusal(request.client);
     return request.path === '/healthz' ? { kind: 'text', text: 'ok\n' } : undefined;
   };
 
@@ -155,6 +160,7 @@ export function farmRoutes(parts: RouteParts): FarmRoutes {
     if (named !== undefined) return named;
     if (client === undefined) return withFeatures(request);
     if (page.has(path)) return page.answer(request);
+    if (!isInsider(live.published.farm, client)) return outsiderRefusal(client);
     // Agents report often, and name their node themselves.
     if (path !== reportPath && !isLoaderPath(path) && !(await parts.admits(client))) {
       noteStray(path, client);

@@ -9,6 +9,7 @@ import type { UploadDirectory } from '../base/upload.ts';
 import { DownloadQueue } from '../boot/http/download-queue.ts';
 import { proxySecret } from '../boot/http/forwarded.ts';
 import { type HttpRoutes, type HttpShared, startHttpServer } from '../boot/http/server.ts';
+import { isInsider } from '../config/addresses/insiders.ts';
 import { pageSocket, uploadDirectory } from '../config/directory.ts';
 import { diskHolding, missingDisks } from '../config/disks/missing.ts';
 import type { Farm, Network } from '../config/farm.ts';
@@ -64,7 +65,7 @@ export const starters: Readonly<Record<'tftp' | 'http' | 'ntp' | 'ndp', Starter>
     return startTftpServer({
       address: server,
       source: async (path, client) => {
-        const body = await deliver(path, client);
+        const body = isInsider(live.published.farm, client) ? await deliver(path, client) : undefined;
         return body === undefined ? undefined : tftpBody(body);
       },
       upload: async (path, client) => {
@@ -100,7 +101,9 @@ export const starters: Readonly<Record<'tftp' | 'http' | 'ntp' | 'ndp', Starter>
   },
   // Leave the port free if NTP servers are configured: one may start on this machine later.
   ntp: async ({ server, options }, { live, clock, log }) =>
-    ntpServers([options, live.published.farm.options]).length > 0 ? undefined : startNtpServer(server, clock, log),
+    ntpServers([options, live.published.farm.options]).length > 0
+      ? undefined
+      : startNtpServer(server, (client) => isInsider(live.published.farm, client), clock, log),
   // Router advertisements run wherever DHCP does: iPXE asks for both at once, and waits for both.
   ndp: async ({ link }, { bootTracker, log, clock }) =>
     startRouterAdvertiser({ interface: link.interface, isLoading: (mac) => bootTracker.isLoading(mac), log, clock }),

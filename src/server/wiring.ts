@@ -5,6 +5,7 @@ import { SendScheduler } from '../boot/http/send-scheduler.ts';
 import { isLoaderFile } from '../boot/loader-choice.ts';
 import type { Obstacle } from '../config/disks/obstacle.ts';
 import { heirObstacle } from '../config/edit/history/heirs.ts';
+import { isInsider } from '../config/addresses/insiders.ts';
 import { withNextImages } from '../nodes/images/outdated-nodes.ts';
 import { FirmwareBoots } from '../nodes/machines/firmware-boots.ts';
 import type { FarmStatus } from '../nodes/machines/status.ts';
@@ -78,7 +79,7 @@ export class Wiring {
       logins: () => this.gate.logins(),
       onRootEvent: (event, begins) => bootTracker.mounted(event, begins),
       hasRoot: (client) => bootTracker.hasRoot(client),
-      admits: (client) => follower.admits(client),
+      admits: async (client) => isInsider(live.published.farm, client) && follower.admits(client),
       others: () => this.features.flatMap((feature) => feature.startForNodes?.bind(feature) ?? []),
       log,
       clock,

@@ -4,8 +4,10 @@ import type { Clock } from '../base/clock.ts';
 import { errorMessage } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import { fullBudget } from '../base/log-budget.ts';
+import { outsiderRefusal } from '../boot/http/outsider.ts';
 import type { HttpResponse } from '../boot/http/responses.ts';
 import type { HttpRequest } from '../boot/http/server.ts';
+import { mayViewFarm } from '../config/addresses/insiders.ts';
 import { findingJson } from '../doctor/finding.ts';
 import { isReporting } from '../nodes/machines/status.ts';
 import { allOperations, handleApiRequest } from './api/dispatch.ts';
@@ -93,9 +95,9 @@ export function openPage(parts: PageParts, options: PageOptions): Page {
     const path = files.get(request.path);
     if (path !== undefined) return { kind: 'file', directory, path };
     if (isManualPath(request.path)) return answerManual(request, manual);
-    return request.path === metricsPath
-      ? { kind: 'text', type: metricsType, text: metricsText(status(), clock.now(), await parts.diskActivity()) }
-      : handleApiRequest(request, api);
+    if (request.path !== metricsPath) return handleApiRequest(request, api);
+    if (!mayViewFarm(live.published.farm, request.client)) return outsiderRefusal(request.client);
+    return { kind: 'text', type: metricsType, text: metricsText(status(), clock.now(), await parts.diskActivity()) };
   }
 
   return {

@@ -87,6 +87,7 @@ export const sessionSchema = z.object({
   role: z.enum(['admin', 'teacher']).optional().describe('absent without a login'),
   maySignIn: z.boolean().describe('false over plain HTTP from another machine'),
   takesPasswords: z.boolean(),
+  mustSignIn: z.literal(true).optional().describe("present without a login, for a client outside the farm's networks"),
   httpsPort: z.int().optional(),
 });
 

@@ -12,6 +12,8 @@ export interface NginxValues {
   /** Listen addresses, and the port advertised to nodes. */
   readonly addresses: readonly Ipv4[];
   readonly port: number;
+  /** The farm's networks, such as `10.11.0.0/24`, to which nginx itself sends files. */
+  readonly subnets: readonly string[];
   /** Absolute paths of the certificate and its key, and the port of HTTPS. */
   readonly tls?: { readonly certificate: string; readonly key: string; readonly port: number } | undefined;
   /** farm's HTTP port on the loopback interface. */

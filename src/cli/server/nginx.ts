@@ -8,7 +8,7 @@ import { nginxConfiguration } from '../../boot/http/nginx.ts';
 import { loadFarm } from '../../config/config.ts';
 import { imagesDirectory } from '../../config/directory.ts';
 import { readKey } from '../../config/edit/key-file.ts';
-import type { Farm } from '../../config/farm.ts';
+import { cidrText, type Farm } from '../../config/farm.ts';
 import { ensureSelfSignedCertificate } from '../../server/own-certificate.ts';
 import { farmDirectory, numberArgument } from '../options.ts';
 import { firstInaccessible, unprivilegedUser } from '../path-access.ts';
@@ -38,6 +38,7 @@ function configuration(farm: Farm, directory: string, backend: number): string {
   return nginxConfiguration({
     name,
     addresses,
+    subnets: networks.map(({ subnet }) => cidrText(subnet)),
     port: httpPort,
     backend,
     secret: proxySecret(readKey(directory)),

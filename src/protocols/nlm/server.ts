@@ -124,6 +124,8 @@ interface LockServerOptions {
   readonly nsmPort?: number;
   /** Requires a source port below 1024 for NLM, as for NFS. NSM accepts any port, because of sm-notify(8). */
   readonly privileged: boolean;
+  /** See `RpcServerOptions`. */
+  readonly admits?: (client: Ipv4) => boolean;
   readonly log: Log;
 }
 
@@ -153,6 +155,7 @@ export async function startLockServer(options: LockServerOptions): Promise<LockS
       address,
       transports,
       programs: [program],
+      admits: options.admits,
       replies: new ReplyCache(dependencies.timers),
       limits,
       log,

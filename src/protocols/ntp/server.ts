@@ -1,5 +1,5 @@
 // SNTP server that keeps node clocks consistent with NFS file timestamps.
-import type { Ipv4 } from '../../base/addresses.ts';
+import { type Ipv4, ipv4FromPeer } from '../../base/addresses.ts';
 import type { Clock } from '../../base/clock.ts';
 import { errorMessage, FarmError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
@@ -12,13 +12,20 @@ export const ntpPort = 123;
 /**
  * Logs and returns undefined if the port is unavailable. Nodes boot without it, and chrony or ntpd may be serving it.
  */
-export async function startNtpServer(address: Ipv4, clock: Clock, log: Log): Promise<Service | undefined> {
+export async function startNtpServer(
+  address: Ipv4,
+  admits: (client: Ipv4) => boolean,
+  clock: Clock,
+  log: Log,
+): Promise<Service | undefined> {
   try {
     const socket = await openUdp({ address, port: ntpPort });
     const failed = (error: Error | null): void => {
       if (error !== null) log('debug', 'ntp.unsent', { error: errorMessage(error) });
     };
     socket.on('error', failed).on('message', (request, from) => {
+      const client = ipv4FromPeer(from.address);
+      if (client === undefined || !admits(client)) return;
       const reply = buildNtpReply(request, clock.now());
       if (reply !== undefined && from.port !== 0) socket.send(reply, from.port, from.address, failed);
     });

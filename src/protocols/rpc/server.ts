@@ -11,7 +11,7 @@ import type { Service } from '../../base/service.ts';
 import { Connection } from './connection.ts';
 import { DatagramServer } from './datagrams.ts';
 import { defaultLimits, type RpcLimits } from './limits.ts';
-import type { Reply } from './message.ts';
+import { NoReplyError, type Reply } from './message.ts';
 import {
   type CallForwarder,
   type DispatchContext,
@@ -44,6 +44,8 @@ export interface RpcServerOptions {
   readonly programs: readonly Program[];
   /** Requires a source port below 1024, except for NULL. Default false. */
   readonly privileged?: boolean;
+  /** Returns false for a client that gets no answer. Default: all get one. */
+  readonly admits?: ((client: Ipv4) => boolean) | undefined;
   /** For non-idempotent procedures. */
   readonly replies?: ReplyCache;
   /** See `CallForwarder`. */
@@ -72,7 +74,7 @@ export async function startRpcServer(options: RpcServerOptions): Promise<RpcServ
 }
 
 async function start(options: RpcServerOptions): Promise<RpcService> {
-  const { name, address, log, transports } = options;
+  const { name, address, log, transports, admits = () => true } = options;
   const limits = { ...defaultLimits, ...options.limits };
   const acceptor = openAcceptor(options);
   const closers: (() => Promise<void>)[] = [];
@@ -85,14 +87,20 @@ async function start(options: RpcServerOptions): Promise<RpcService> {
   };
   try {
     if (transports.includes('tcp')) {
-      const server = createServer((socket) => acceptor.accept(socket));
+      const server = createServer((socket) => {
+        const client = ipv4FromPeer(socket.remoteAddress ?? '');
+        if (client !== undefined && admits(client)) acceptor.accept(socket);
+        else socket.destroy();
+      });
       port = await listen(server, address, port);
       closers.push(() => closeServer(server, acceptor));
       sockets.push(`tcp ${address}:${port}`);
     }
     if (transports.includes('udp')) {
       const device = options.interface === undefined ? {} : { interface: options.interface };
-      const udp = await serveDatagrams({ name, address, port, ...device, answer: acceptor.answer, limits, log });
+      const answer: RpcAcceptor['answer'] = (peer, message) =>
+        admits(peer.client) ? acceptor.answer(peer, message) : Promise.reject(new NoReplyError('it is not admitted'));
+      const udp = await serveDatagrams({ name, address, port, ...device, answer, limits, log });
       port = udp.port;
       closers.push(() => udp.close());
       sockets.push(...udp.sockets);

@@ -3,6 +3,7 @@ import * as z from 'zod';
 import { FarmError } from '../../base/errors.ts';
 import { readJson } from '../../base/json/read.ts';
 import type { HttpResponse } from '../../boot/http/responses.ts';
+import { mayViewFarm } from '../../config/addresses/insiders.ts';
 import { storedImages } from '../../image-store/stored-images.ts';
 import { roomJson } from '../room.ts';
 import { historySchema, placeSchema, problemSchema, roomSchema } from '../schemas.ts';
@@ -21,7 +22,7 @@ const findings = z.array(problemSchema);
 export const roomOperations: readonly Operation[] = [
   getOperation(
     { path: '/room', summary: 'Get nodes, unknown machines, problems and jobs', isOpen: true, answer: roomSchema },
-    ({ api, login }) => roomJson(api.audiences.of(login).room()),
+    (call) => roomJson(audienceOf(call).room()),
   ),
   {
     method: 'GET',
@@ -57,14 +58,29 @@ export const roomOperations: readonly Operation[] = [
   ),
 ];
 
-function events({ api, login, request }: Call): HttpResponse {
-  const { watchers } = api.audiences.of(login);
+/** Throws `page.login` for a client outside the farm's networks that has no login. */
+function audienceOf({ api, login, request }: Call) {
+  if (login === undefined && !mayViewFarm(api.live.published.farm, request.client))
+    throw new FarmError(
+      'page.login',
+      "from outside the farm's networks, you must log in to see this",
+      'log in, or add this address to `page.viewers` in farm.yaml',
+    );
+  return api.audiences.of(login);
+}
+
+function events(call: Call): HttpResponse {
+  const { api, login, request } = call;
+  const { watchers } = audienceOf(call);
   if (watchers.isFullFor(request.client))
     throw new FarmError(
       'page.busy',
       'too many browsers are connected to this farm',
       'close the web UI in another browser or tab',
     );
-  const mayGoOn = (): boolean => login === undefined || findLogin(api, login.token) !== undefined;
+  const mayGoOn = (): boolean =>
+    login === undefined
+      ? mayViewFarm(api.live.published.farm, request.client)
+      : findLogin(api, login.token) !== undefined;
   return { kind: 'events', source: watchers.source({ client: request.client, isAuthorized: mayGoOn }) };
 }

@@ -3,6 +3,7 @@
 import * as z from 'zod';
 import { FarmError } from '../../base/errors.ts';
 import { spendToken } from '../../base/log-budget.ts';
+import { mayViewFarm } from '../../config/addresses/insiders.ts';
 import { cookie, isSecureRequest } from '../request-auth.ts';
 import { accountStamp, findHolder } from '../roles.ts';
 import { type Session, sessionSchema } from '../schemas.ts';
@@ -60,6 +61,7 @@ function sessionOf({ api, request }: Call, login: Login | undefined): Session {
       login && (login.limit === undefined ? 'admin' : api.roles.find(({ name }) => name === login.limit?.role)?.name),
     maySignIn: isSecureRequest(request, farm),
     takesPasswords: takesPasswords(api),
+    mustSignIn: login === undefined && !mayViewFarm(farm, request.client) ? true : undefined,
     httpsPort: farm.tls?.port,
   };
 }

@@ -47,9 +47,11 @@ function App({ first, errorText }: { readonly first: Session; readonly errorText
   return (
     <>
       <div role="alert">
-        {!isLive && <p class="banner">The server does not answer. Showing the last known state.</p>}
+        {!isLive && !session.mustSignIn && (
+          <p class="banner">The server does not answer. Showing the last known state.</p>
+        )}
       </div>
-      {room && (
+      {room && !session.mustSignIn && (
         <Room
           key={`${session.role} ${session.user}`}
           room={room}
@@ -59,7 +61,9 @@ function App({ first, errorText }: { readonly first: Session; readonly errorText
           signOut={() => change('', '/logout', {})}
         />
       )}
-      {!room && !isLive && session.user === undefined && <Login session={session} signIn={signIn} />}
+      {(session.mustSignIn || (!room && !isLive && session.user === undefined)) && (
+        <Login session={session} signIn={signIn} />
+      )}
       <div role="status">
         {notice.text !== '' && (
           <p class={`notice ${notice.kind}`}>

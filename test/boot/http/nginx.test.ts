@@ -6,6 +6,7 @@ import { nginxConfiguration } from '../../../src/boot/http/nginx.ts';
 const values = {
   name: 'lab-1',
   addresses: [ipv4('10.11.0.1'), ipv4('10.12.0.1')],
+  subnets: ['10.11.0.0/24'],
   port: 80,
   backend: 8080,
   secret: 'abc',

@@ -65,6 +65,7 @@ describe.skipIf(isMissing)('nginx in front of farm', () => {
     const text = nginxConfiguration({
       name: 'lab',
       addresses: [ipv4('10.99.0.1')],
+      subnets: ['10.99.0.0/26'],
       port: 80,
       backend: 8080,
       secret,
@@ -137,6 +138,14 @@ describe.skipIf(isMissing)('nginx in front of farm', () => {
     expect(curl(7, '-I', `http://10.99.0.1/${version}/loaders/snponly.efi`)).toMatch(
       /Content-Type: application\/efi[\s\S]*ETag: "/,
     );
+  });
+
+  test("nginx leaves a client outside the farm's networks to farm", async () => {
+    const before = log().length;
+    curl(66, '-o', '/dev/null', `http://10.99.0.1/${version}/kernel`);
+    await expect
+      .poll(() => log().slice(before))
+      .toContainEqual(expect.objectContaining({ client: '10.99.0.66', method: 'GET' }));
   });
 
   test('nginx serves no other image files, and symlinks cannot escape', () => {

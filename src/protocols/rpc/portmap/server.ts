@@ -29,6 +29,8 @@ interface PortmapOptions {
   /** Default 111. */
   readonly port?: number;
   readonly mappings: readonly Mapping[];
+  /** See `RpcServerOptions`. */
+  readonly admits?: (client: Ipv4) => boolean;
   readonly limits?: Partial<RpcLimits>;
   readonly log: Log;
   readonly clock: Clock;
@@ -40,10 +42,19 @@ interface PortmapOptions {
  * `port.taken`.
  */
 export async function startPortmap(options: PortmapOptions): Promise<Service> {
-  const { address, port = portmapPort, mappings, limits = {}, log, clock } = options;
+  const { address, port = portmapPort, mappings, admits, limits = {}, log, clock } = options;
   try {
     const programs = [portmap({ address, mappings, now: () => clock.now() }, port)];
-    return await startRpcServer({ name: 'portmap', address, port, transports: ['tcp', 'udp'], programs, limits, log });
+    return await startRpcServer({
+      name: 'portmap',
+      address,
+      port,
+      transports: ['tcp', 'udp'],
+      programs,
+      admits,
+      limits,
+      log,
+    });
   } catch (error) {
     if (systemCode(error) !== 'port.taken') throw error;
     return register(options, port);
