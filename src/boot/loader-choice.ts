@@ -51,7 +51,7 @@ export const shimRisk =
   "shim raises the firmware's SBAT level, which can stop an older Linux on the PC's disk from starting (farm docs nodes/own-system)";
 
 /** True if a UEFI machine with these settings gets shim, at once or after a failed boot. */
-export function mayGetShim(choice: LoaderChoice, autoShim = true): boolean {
+export function mayGetShim(choice: LoaderChoice, autoShim: boolean): boolean {
   return choice === 'shim' || (autoShim && loaderFiles['efi-x64'][choice] === undefined);
 }
 
@@ -84,7 +84,7 @@ export function loaderFor(
   firmware: BootableFirmware,
   choice: LoaderChoice,
   failedBoots: number,
-  autoShim = true,
+  autoShim = false,
   missing: readonly string[] = [],
 ): string {
   const all = autoLoaderOrder[firmware];

@@ -45,7 +45,7 @@ export interface BootPlan {
         readonly server?: Ipv4;
       };
   readonly loader: LoaderChoice;
-  /** Whether `auto` tries shim; true by default. */
+  /** Whether `auto` tries shim; false by default. */
   readonly autoShim?: boolean | undefined;
   /** The files that the image's loaders/ lacks. */
   readonly missingLoaders?: readonly string[] | undefined;

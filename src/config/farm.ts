@@ -174,8 +174,8 @@ export interface Farm {
   /** The DNS domain; empty if there is none. */
   readonly domain: string;
   readonly httpPort: number;
-  /** Whether `loader: auto` tries shim. If nobody has chosen, it does, and doctor warns. */
-  readonly autoShim?: boolean | undefined;
+  /** Whether `loader: auto` tries shim. */
+  readonly autoShim: boolean;
   /** Certificate, key and port of HTTPS; undefined if there is HTTP only. */
   readonly tls: Tls | undefined;
   /** Server group whose members may use passwords in the web UI; undefined for tokens only. */

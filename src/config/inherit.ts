@@ -30,7 +30,7 @@ const defaults = {
   forget: false,
   loader: 'auto',
   boot: 'default',
-  local_boot: 'loader',
+  local_boot: 'firmware',
 } as const satisfies Required<Omit<BootText, (typeof mergedKeys)[number]>>;
 
 const bootKeys = [...mergedKeys, ...(Object.keys(defaults) as (keyof typeof defaults)[])] as const;

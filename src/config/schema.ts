@@ -312,7 +312,7 @@ const coreSchema = z.strictObject({
     .regex(/^([a-z0-9-]{1,63}(\.[a-z0-9-]{1,63})*)?$/i, 'expected a domain name such as farm.lan')
     .default(''),
   http_port: portSchema.default(80),
-  auto_shim: z.boolean().optional(),
+  auto_shim: z.boolean().default(false),
   local_boot: bootSchema.shape.local_boot,
   lease_time: durationSchema.default(43_200),
   unknown: unknownSchema.default({ policy: 'ignore' }),

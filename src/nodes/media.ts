@@ -175,7 +175,7 @@ function loaderDisc(farm: Farm, script: string): Disc {
 
 /** True if a medium with this profile's whole image starts GRUB through shim, as Secure Boot requires. */
 export function mediumHasShim({ autoShim }: Farm, { loader }: Profile): boolean {
-  return autoShim !== false || loader === 'shim';
+  return autoShim || loader === 'shim';
 }
 
 async function wholeDisc(farm: Farm, { server }: Network, profile: Profile): Promise<Disc> {

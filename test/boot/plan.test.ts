@@ -78,7 +78,7 @@ describe('the loader that a ROM gets', () => {
     ['BIOS', {}, ['undionly.kpxe', 'ipxe.pxe', 'pxelinux.0', 'undionly.kpxe']],
     ['UEFI', efi, ['snponly.efi', 'shimx64.efi', 'ipxe.efi', 'snponly.efi']],
   ])('of %s changes after each boot that stalled in a loader', (_, values, expected) => {
-    expect([0, 1, 2, 3].map((failedBoots) => next(values, { failedBoots }))).toEqual(
+    expect([0, 1, 2, 3].map((failedBoots) => next(values, { failedBoots, autoShim: true }))).toEqual(
       expected.map((name) => `tftp loaders/${name}`),
     );
   });

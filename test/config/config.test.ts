@@ -45,7 +45,7 @@ describe('farm.yaml', () => {
           kernelArgs: [],
           consoleLogin: false,
           alwaysOn: false,
-          localBoot: 'loader',
+          localBoot: 'firmware',
           root: 'nfs',
           loader: 'auto',
           boot: 'default',

@@ -12,7 +12,7 @@ import { statusCommand } from '../../src/cli/nodes/status.ts';
 import { initCommand } from '../../src/cli/server/init.ts';
 import { identityText } from '../../src/config/farm.ts';
 import { nodeFindings } from '../../src/doctor/doctor-nodes.ts';
-import { localBootFindings, shimFindings } from '../../src/doctor/doctor-own-system.ts';
+import { shimFindings } from '../../src/doctor/doctor-own-system.ts';
 import { BootActions } from '../../src/nodes/machines/action-store.ts';
 import { BootTracker } from '../../src/nodes/machines/boot-tracker.ts';
 import { FirmwareBoots } from '../../src/nodes/machines/firmware-boots.ts';
@@ -103,7 +103,7 @@ describe('shim', () => {
     ['is withheld from a loader that only BIOS has', { node: { loader: 'pxelinux' } }, false, undefined],
     ['goes to a node that names it', { node: { loader: 'shim' } }, true, 'ok'],
     ['is tried after farm init --auto-shim', { init: ['--auto-shim'] }, true, 'ok'],
-    ['is tried, with a warning, if farm.yaml has no choice', { withoutChoice: true }, true, 'warn'],
+    ['is withheld if farm.yaml has no choice', { withoutChoice: true }, false, undefined],
   ])('%s', async (_, setup, isSent, state) => {
     const { ask, farm } = await serve(setup);
     const files = Array.from({ length: 8 }, (_, boot) => ask(100, boot < 4 ? 'rom' : 'http'));
@@ -198,12 +198,14 @@ describe.each(['full', 'proxy'])('the action local, with dhcp: %s,', (dhcp) => {
     expect(Array.from({ length: 8 }, () => ask(30)).indexOf('shimx64.efi')).toBe(6);
   });
 
-  it.each<[string, Setup, string[]]>([
-    ['with local_boot: loader', { node: { local_boot: 'loader' } }, []],
-    ['with a warning, if farm.yaml has no choice', { withoutChoice: true }, ['warn']],
-  ])('is left to the menu %s', async (_, setup, states) => {
-    const { ask, order, actions, farm } = await serve({ dhcp, ...setup });
-    expect(localBootFindings(farm).map(({ state }) => state)).toEqual(states);
+  it('gets no loader if farm.yaml has no choice', async () => {
+    const { ask, order } = await serve({ dhcp, withoutChoice: true });
+    await order('local');
+    expect(ask(0)).toBe('none');
+  });
+
+  it('is left to the menu with local_boot: loader', async () => {
+    const { ask, order, actions } = await serve({ dhcp, node: { local_boot: 'loader' } });
     await order('local');
     expect([ask(0), actions.requested('n1')]).toEqual(['snponly.efi', { once: 'local' }]);
   });

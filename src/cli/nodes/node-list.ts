@@ -89,7 +89,7 @@ function valuesOf(node: Node): readonly Value[] {
     ...(profile.forget === undefined ? {} : { forget: profile.forget.except.length === 0 || profile.forget }),
     loader: profile.loader,
     boot: profile.boot,
-    ...(profile.localBoot === 'loader' && profile.origins['local_boot'] !== 'default' ? { local_boot: 'loader' } : {}),
+    ...(profile.localBoot === 'loader' ? { local_boot: 'loader' } : {}),
     kernel_args: profile.kernelArgs,
     console_login: profile.consoleLogin,
     ...(profile.alwaysOn ? { always_on: true } : {}),

@@ -27,7 +27,7 @@ import { forgetFindings } from '../../doctor/doctor-forget.ts';
 import { managedFileFindings } from '../../doctor/doctor-managed.ts';
 import { disruptionFindings, nodeFindings } from '../../doctor/doctor-nodes.ts';
 import { ineffectiveImageFindings, ineffectiveOverlayFindings } from '../../doctor/doctor-overlays.ts';
-import { localBootFindings, shimFindings } from '../../doctor/doctor-own-system.ts';
+import { shimFindings } from '../../doctor/doctor-own-system.ts';
 import {
   missingCriuLibraryFinding,
   missingDeputyFinding,
@@ -140,7 +140,6 @@ export function doctorCommand(features: readonly Feature[]): Command {
         ...storedImages(directory).flatMap(({ versions }) => versions.flatMap(imageSecretFindings)),
         ...pendingIdChangeFindings(farm, nodes, recordedVersions),
         ...shimFindings(farm),
-        ...localBootFindings(farm),
         ...forgetFindings(farm),
         ...ofNodes,
         ...lackingDeviceFindings(farm, nodes),
