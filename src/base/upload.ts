@@ -6,6 +6,7 @@ import { basename } from 'node:path';
 import { FarmError, systemCode } from './errors.ts';
 import { makeOwnedDirectory } from './files/owner.ts';
 import { syncDirectoryAsync } from './journal/journal.ts';
+import { SerialQueue } from './serial-queue.ts';
 
 export interface UploadDirectory {
   /** Created with mode 0700 if missing. */
@@ -14,6 +15,8 @@ export interface UploadDirectory {
   readonly limit: number;
   /** False if files in the directory are never replaced. */
   readonly replace?: boolean;
+  /** True if a file that is replaced stays, as NAME.1, NAME.2 and so on. */
+  readonly keepsEarlier?: boolean;
 }
 
 export interface UploadTarget extends UploadDirectory {
@@ -43,6 +46,8 @@ interface DirectoryUsage {
   /** Bytes of complete files, by name. */
   readonly whole: Map<string, number>;
   readonly scanned: Promise<void>;
+  /** Two uploads of one name must not both take the same file for the earlier one. */
+  readonly commits: SerialQueue;
 }
 
 const usageByDirectory = new Map<string, DirectoryUsage>();
@@ -74,13 +79,13 @@ export async function openUpload(target: UploadTarget, announced = 0): Promise<U
     await usage.scanned;
     if (!replace && usage.whole.has(name)) throw existsError(name);
     const files = usage.whole.size + usage.partialSizes.size;
-    if (files >= maxFiles && !usage.whole.has(name))
+    if (files >= maxFiles && (target.keepsEarlier === true || !usage.whole.has(name)))
       throw new FarmError(
         'upload.full',
         `${basename(directory)} has sent ${files} files, and may send no more`,
         cleanupHint(directory),
       );
-    const maxBytes = maxFileSize(limit - usedBytes(usage, name));
+    const maxBytes = maxFileSize(limit - usedBytes(usage, target));
     if (maxBytes < announced) throw quotaError(directory, limit);
     usage.partialSizes.set(tempName, announced);
     const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW;
@@ -116,18 +121,17 @@ class Upload implements UploadFile {
   }
 
   async write(bytes: Uint8Array): Promise<void> {
-    const { directory, limit, name } = this.target;
+    const { directory, limit } = this.target;
     const { usage, tempName, handle, announced } = this.partial;
     this.size += bytes.length;
     usage.partialSizes.set(tempName, Math.max(this.size, announced));
-    if (usedBytes(usage, name) > limit) throw quotaError(directory, limit);
+    if (usedBytes(usage, this.target) > limit) throw quotaError(directory, limit);
     for (let at = 0; at < bytes.length;) at += (await handle.write(bytes, at, bytes.length - at)).bytesWritten;
   }
 
   async commit(): Promise<void> {
-    const { directory, name, replace } = this.target;
+    const { directory, name } = this.target;
     const { usage, handle } = this.partial;
-    const path = `${directory}/${name}`;
     try {
       await handle.datasync();
       const written = await handle.stat();
@@ -136,15 +140,23 @@ class Upload implements UploadFile {
       const found = await stat(this.tempPath);
       if (found.dev !== written.dev || found.ino !== written.ino)
         throw Object.assign(new Error(`${directory} was replaced during the upload`), { code: 'ESTALE' });
-      if (replace) await rename(this.tempPath, path);
-      else await link(this.tempPath, path); // link(2) refuses to replace a file, unlike rename(2)
-      usage.whole.set(name, this.size);
+      await usage.commits.run(() => this.putInPlace());
       await syncDirectoryAsync(directory);
     } catch (error) {
       throw systemCode(error) === 'EEXIST' ? existsError(name) : error;
     } finally {
       await this.discard();
     }
+  }
+
+  private async putInPlace(): Promise<void> {
+    const { directory, name, replace, keepsEarlier } = this.target;
+    const { whole } = this.partial.usage;
+    const path = `${directory}/${name}`;
+    if (replace && keepsEarlier === true) await linkNumbered(directory, name, whole);
+    if (replace) await rename(this.tempPath, path);
+    else await link(this.tempPath, path); // link(2) refuses to replace a file, unlike rename(2)
+    whole.set(name, this.size);
   }
 
   async discard(): Promise<void> {
@@ -160,6 +172,16 @@ class Upload implements UploadFile {
   }
 }
 
+/** Gives the file `name`, if there is one, the first free name of NAME.1, NAME.2 and so on. */
+async function linkNumbered(directory: string, name: string, whole: Map<string, number>): Promise<void> {
+  const taken = new Set(await readdir(directory));
+  if (!taken.has(name)) return;
+  let number = 1;
+  while (taken.has(`${name}.${number}`)) number += 1;
+  await link(`${directory}/${name}`, `${directory}/${name}.${number}`);
+  whole.set(`${name}.${number}`, await sizeOf(`${directory}/${name}`));
+}
+
 /** Registers the upload synchronously, so that concurrent uploads share one record. */
 function acquireUsage(directory: string): DirectoryUsage {
   const known = usageByDirectory.get(directory);
@@ -172,6 +194,7 @@ function acquireUsage(directory: string): DirectoryUsage {
     uploads: 1,
     partialSizes: new Map(),
     whole,
+    commits: new SerialQueue(),
     scanned: scanDirectory(directory, whole),
   };
   usageByDirectory.set(directory, usage);
@@ -205,11 +228,11 @@ async function sizeOf(path: string): Promise<number> {
   }
 }
 
-/** Disk usage of files and uploads, excluding the file that `name` replaces. */
-function usedBytes({ partialSizes, whole }: DirectoryUsage, name: string): number {
+/** Disk usage of files and uploads, excluding the file that the target overwrites. */
+function usedBytes({ partialSizes, whole }: DirectoryUsage, { name, keepsEarlier }: UploadTarget): number {
   let sum = 0;
   for (const bytes of partialSizes.values()) sum += onDisk(bytes);
-  for (const [other, bytes] of whole) if (other !== name) sum += onDisk(bytes);
+  for (const [other, bytes] of whole) if (other !== name || keepsEarlier === true) sum += onDisk(bytes);
   return sum;
 }
 

@@ -193,7 +193,9 @@ export interface Farm {
     readonly nfsdPaths?: readonly string[];
   };
   /** Upload quota per node; undefined disables uploads. */
-  readonly upload: { readonly limitBytes: number; readonly replace: boolean } | undefined;
+  readonly upload:
+    | { readonly limitBytes: number; readonly replace: boolean; readonly keepsEarlier: boolean }
+    | undefined;
   /** The name of the farm's trust policy, for `trustOf`. */
   readonly trust: string;
   /** A choice that the administrator must write into farm.yaml before any command edits it. */

@@ -275,7 +275,9 @@ const viewerSchema = z
   .string()
   .transform(
     (text, context) =>
-      parseCidr(text) ?? parseCidr(`${text}/32`) ?? issue(context, 'an IPv4 address, or a network such as 192.0.2.0/24'),
+      parseCidr(text) ??
+      parseCidr(`${text}/32`) ??
+      issue(context, 'an IPv4 address, or a network such as 192.0.2.0/24'),
   );
 const pageSchema = z.strictObject({ group: z.string().min(1).optional(), viewers: z.array(viewerSchema).optional() });
 const tftpSchema = z.strictObject({
@@ -284,7 +286,7 @@ const tftpSchema = z.strictObject({
   largest_block: z.int().min(512).max(65_464).optional(),
 });
 const nfsSchema = z.strictObject({ processes: z.int().min(1).max(nfsProcessesMax).optional() });
-const uploadSchema = z.strictObject({ limit: sizeSchema.default(1024 ** 3), replace: z.boolean().default(true) });
+const uploadSchema = z.strictObject({ limit: sizeSchema.default(1024 ** 3), replace: z.boolean().optional() });
 
 /** An entry of `tags:`. Declaring a tag is optional. */
 const tagSettingsSchema = z.strictObject({ vars: varsSchema.optional() });

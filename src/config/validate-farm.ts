@@ -90,7 +90,10 @@ export function validateFarm(
     pageViewers: data.page?.viewers ?? [],
     tftp: { singlePort: data.tftp.single_port, largestBlock: data.tftp.largest_block },
     nfs: { processes: data.nfs.processes },
-    upload: upload === undefined ? undefined : { limitBytes: upload.limit, replace: upload.replace },
+    upload:
+      upload === undefined
+        ? undefined
+        : { limitBytes: upload.limit, replace: upload.replace ?? true, keepsEarlier: upload.replace === undefined },
     trust: openTrust.name,
     reserve: data.reserve ?? defaultReserveBytes,
     sshKeys: data.ssh_keys,

@@ -174,5 +174,6 @@ function uploadPlace(live: LiveFarm, client: Ipv4): Required<UploadDirectory> | 
     directory,
     limit: farm.upload.limitBytes,
     replace: farm.upload.replace,
+    keepsEarlier: farm.upload.keepsEarlier,
   };
 }

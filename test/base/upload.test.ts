@@ -181,6 +181,20 @@ it('leftovers of a crash are removed, but not files that are still being written
   expect(inside('crashed')).toEqual([]);
 });
 
+it('earlier files are kept under numbers, also by uploads that end together, and count against the limit', async () => {
+  const target = at('numbered', { keepsEarlier: true });
+  const send = async (text: string): Promise<void> => {
+    const file = await openUpload(target);
+    await file.write(Buffer.from(text));
+    await file.commit();
+  };
+  await send('first');
+  await Promise.all([send('second'), send('third')]);
+  const texts = ['.1', '.2', ''].map((suffix) => readFileSync(join(target.directory, target.name + suffix), 'utf8'));
+  expect([texts[0], texts.toSorted()]).toEqual(['first', ['first', 'second', 'third']]);
+  await expect(openUpload(target, 94 * 4096)).rejects.toMatchObject({ code: 'upload.full' });
+});
+
 it('an upload fails if its directory is replaced by a copy that has only a part of it', async () => {
   const file = await openUpload(at('replaced'));
   await file.write(blocks(1));
