@@ -2,7 +2,7 @@
 import { type Base, resolveBasePath } from '../vfs/base.ts';
 import type { OverlayFile } from '../vfs/graft.ts';
 
-const builtinTemplate = /\/templates\/root\/usr\/share\/containers\//;
+const builtinTemplate = /\/templates\/root\/(usr\/share\/containers\/|etc\/systemd\/.*\/farm-containers\.)/;
 
 export function withoutUnusedPodmanSettings(files: readonly OverlayFile[], image: Base): readonly OverlayFile[] {
   const hasPodman = ['usr/bin/podman', 'usr/local/bin/podman'].some((path) => resolveBasePath(image, path));

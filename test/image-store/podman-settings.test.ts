@@ -23,5 +23,6 @@ it.each([
   const { files } = trialOverlay(parseFarm(yaml, directory), directory, builtinOverlays);
   const image = testImage('test/000000000001', { 'usr/': '', 'usr/bin/': '', [`usr/bin/${program}`]: 'a program' });
   const paths = withoutUnusedPodmanSettings(files, image).map(({ path }) => path);
+  expect(paths.includes('etc/systemd/system/farm-containers.service')).toBe(program === 'podman');
   expect(paths.filter((path) => path.startsWith('usr/share/containers'))).toEqual(expected);
 });

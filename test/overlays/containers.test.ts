@@ -99,7 +99,7 @@ it('puts layers on the first scratch disk, and otherwise into /tmp', () => {
   const places = rendered('usr/share/containers/storage.conf', [1000], disks).map(
     (text) => /^rootless_storage_path = "(.*)"$/m.exec(text ?? '')?.[1],
   );
-  expect(places).toEqual(['/fast/containers-$UID', '/tmp/containers-$UID']);
+  expect(places).toEqual(['/fast/farm-containers/$UID', '/tmp/farm-containers/$UID']);
 });
 
 it("resets root's directories for users, in a file that only newer versions of Podman read", () => {

@@ -84,6 +84,8 @@ function farmSettings(farm: Farm): readonly Setting[] {
     ['SlurmctldPidFile', '/run/slurmctld.pid'],
     ['SlurmdPidFile', '/run/slurm/slurmd.pid'],
     ['SlurmdSpoolDir', '/var/lib/slurm/slurmd'],
+    // A job has no login session, which would make the user's store for Podman.
+    ['Prolog', '/usr/lib/farm/container-stores'],
     ['MailProg', '/bin/true'],
     ['ReturnToService', 2],
     ['RebootProgram', '/sbin/reboot'],

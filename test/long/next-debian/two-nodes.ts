@@ -101,7 +101,7 @@ export function nodesWork({ directory, on, lab }: TwoNodes): void {
     await on('n2', 'tar -C /usr/bin -cf /tmp/box.tar busybox');
     await podman('n2', 'ann', 'import -q /tmp/box.tar box');
     expect(await podman('n2', 'ann', 'run --user=33 box /busybox id -u')).toBe('33');
-    expect(await on('n2', 'ls -d /tmp/containers-*')).toBe('/tmp/containers-2001');
+    expect(await on('n2', 'ls -d /tmp/farm-containers/2001/*-images')).toContain('/2001/');
   });
 
   it("the manual's storage.conf for root leaves users their own directories", async () => {
@@ -109,8 +109,9 @@ export function nodesWork({ directory, on, lab }: TwoNodes): void {
       /^ {4}\[storage\]\n( {4}.*\n)+/m.exec(readFileSync(join(top, 'docs/jobs/containers.md'), 'utf8')) ?? [];
     await on('n1', 'mkdir -p /scratch /etc/containers; mount -t tmpfs scratch /scratch');
     await on('n1', `echo ${Buffer.from(example).toString('base64')} | base64 -d >/etc/containers/storage.conf`);
+    await on('n1', 'systemctl start farm-containers');
     expect(await podman('n1', 'root', graphRoot)).toBe('/scratch/containers');
-    expect(await podman('n1', 'ann', graphRoot)).toBe('/scratch/containers-2001');
+    expect(await podman('n1', 'ann', graphRoot)).toBe('/scratch/farm-containers/2001');
   });
 
   const counter = 'select undef, undef, undef, 0.2 until print(++$n, "\\n") && -e "/run/enough"; exit 7';
