@@ -4,7 +4,7 @@ import { cidrText, type Farm, type Network } from '../../config/farm.ts';
 
 export interface Routing {
   /** The networks with `internet: true`. */
-  readonly networks: readonly Pick<Network, 'link' | 'subnet'>[];
+  readonly networks: readonly Pick<Network, 'link' | 'subnet' | 'server' | 'internet'>[];
   /** Interfaces with a default route. */
   readonly uplinks: readonly string[];
   /** Interfaces that forward only because of farm. The table records them for the next server, in case this one is killed. */
@@ -31,11 +31,21 @@ export function rulesetText(table: string, { networks, uplinks, opened }: Routin
     ...opened.map((nic) => `iifname ${quoted(nic)} oifname != ${quoted(nic)} drop`),
   ];
   const masquerade = networks.map(({ subnet }) => `ip saddr ${cidrText(subnet)} oifname @uplinks masquerade`);
+  // dnsmasq is bound to the server's address, which the machines behind its other NICs can reach too.
+  const strangersQueries = networks
+    .filter(({ internet }) => internet?.hasResolver === true)
+    .flatMap(({ link, server }) =>
+      ['udp', 'tcp'].map(
+        (protocol) =>
+          `iifname != "lo" iifname != ${quoted(link.interface)} ip daddr ${server} ${protocol} dport 53 drop`,
+      ),
+    );
   return [
     removalText(table),
     `table ip ${table} {`,
     interfaceSet('uplinks', uplinks),
     interfaceSet('opened', opened),
+    chain('input', 'type filter hook input priority filter', strangersQueries),
     chain('forward', 'type filter hook forward priority filter', forward),
     chain('postrouting', 'type nat hook postrouting priority srcnat', masquerade),
     '}\n',
@@ -43,7 +53,7 @@ export function rulesetText(table: string, { networks, uplinks, opened }: Routin
 }
 
 /** Matches the packets of a network's nodes. nft lists it in the same words. */
-export function sourceMatch({ link, subnet }: Routing['networks'][number]): string {
+export function sourceMatch({ link, subnet }: Pick<Network, 'link' | 'subnet'>): string {
   return `iifname ${quoted(link.interface)} ip saddr ${cidrText(subnet)}`;
 }
 

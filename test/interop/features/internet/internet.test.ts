@@ -63,6 +63,11 @@ it('a host outside cannot connect to a PC, even with a route to it', async () =>
   expect(await get('other', '10.11.0.11', 1)).toContain('status 28');
 });
 
+it("a host outside gets no answer from the PCs' resolver, and farm doctor finds no fault in that", async () => {
+  expect(await room.sh('other', 'timeout 1 busybox nslookup -type=a school.example 10.11.0.1')).not.toContain('198.51');
+  expect(await room.farm('doctor')).not.toMatch(/\b(UDP|TCP) 53\b/);
+});
+
 it("farm doctor finds another firewall's drop policy, and its hint lets the PCs through", async () => {
   await room.sh('server', 'iptables -P FORWARD DROP; iptables -N DOCKER-USER; iptables -A FORWARD -j DOCKER-USER');
   expect(await get('n1', '198.51.100.80', 1)).toContain('status 28');
