@@ -6,7 +6,7 @@ import { replaceFile } from '../base/files/replace-file.ts';
 import { stateDirectory } from './directory.ts';
 
 /** The format that this version writes. */
-export const currentFormat = 1;
+export const currentFormat = 2;
 
 function formatFile(directory: string): string {
   return join(stateDirectory(directory), 'format');

@@ -1,9 +1,10 @@
 // Brings a farm directory to the current stored format.
 import { recordFormat, storedFormat } from '../config/format.ts';
 import { recordTrustInForce } from './1-trust-in-force.ts';
+import { restrictClosedRoots } from './2-closed-roots.ts';
 
 /** The step at index N turns format N into N + 1. */
-export const steps: readonly ((directory: string) => void)[] = [recordTrustInForce];
+export const steps: readonly ((directory: string) => void)[] = [recordTrustInForce, restrictClosedRoots];
 
 /** No server may be running in `directory`, except the caller. Throws `format.unknown`. */
 export function migrate(directory: string): void {

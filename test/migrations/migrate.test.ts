@@ -1,5 +1,5 @@
 // Tests the numbers of the stored format, and the step that finds out whether the nodes have booted sealed.
-import { mkdirSync, mkdtempSync, readFileSync, utimesSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, mkdtempSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -10,6 +10,7 @@ import { trustInForce } from '../../src/config/trust-in-force.ts';
 import { migrate, steps } from '../../src/migrations/migrate.ts';
 import { BootStateStore } from '../../src/nodes/machines/boot-state-store.ts';
 import type { Observation } from '../../src/nodes/machines/observed.ts';
+import { makeImage } from '../support/made-image.ts';
 
 const dayMs = 86_400_000;
 const sealedAtMs = 1000 * dayMs;
@@ -48,6 +49,19 @@ it.each([
   await noteBoot(directory, sealedAtMs + afterMs, stages);
   migrate(directory);
   expect(trustInForce(directory)).toBe(trust);
+});
+
+it.each([
+  [0o600, 0o600],
+  [0o644, 0o644],
+])('gives a packed root a mode that follows from those of its files (%#)', async (mode, packedMode) => {
+  const directory = farmWith({});
+  const version = await makeImage(join(directory, 'images'), { name: 'old', files: { 'etc/key': 'text' }, mode });
+  const packed = join(directory, 'images/old', version, 'root.squashfs');
+  writeFileSync(packed, '');
+  chmodSync(packed, 0o644);
+  migrate(directory);
+  expect(statSync(packed).mode & 0o777).toBe(packedMode);
 });
 
 it('keeps the result of a step whose number a crash has lost', () => {
