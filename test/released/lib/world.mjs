@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { tookUpgradeStep } from './upgrade-step.mjs';
 
 /** The network cards in the fixture's farm.yaml, with the server's addresses. */
 export const cards = { farm0: '10.11.0.1/24', farm1: '10.13.0.1/24', farm2: '10.14.0.1/24', farm3: '10.15.0.1/24' };
@@ -125,12 +126,15 @@ export class Farm {
 
   /** Runs one of farm's commands; returns its output, complaints and exit status. */
   ask(...args) {
-    const { stdout, stderr, status } = spawnSync(process.execPath, [this.command, '-C', this.directory, ...args], {
-      encoding: 'utf8',
-      env,
-      timeout: 60_000,
-      maxBuffer: 2 ** 26,
-    });
+    const run = () =>
+      spawnSync(process.execPath, [this.command, '-C', this.directory, ...args], {
+        encoding: 'utf8',
+        env,
+        timeout: 60_000,
+        maxBuffer: 2 ** 26,
+      });
+    const first = run();
+    const { stdout, stderr, status } = tookUpgradeStep(this.directory, first.stderr) ? run() : first;
     return { out: stdout, complaint: stderr, status };
   }
 

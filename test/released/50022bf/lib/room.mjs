@@ -1,10 +1,12 @@
 // What the checks and the maker of this fixture share, beside ../../lib/world.mjs: commands, HTTP requests, reports of
 // agents, and accounts of their own.
+
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { tookUpgradeStep } from '../../lib/upgrade-step.mjs';
 import { env, machines, makeWorld, nfs, server } from '../../lib/world.mjs';
 
 /** n2 has two cards. It boots from its second one, which is that of `machines`. */
@@ -44,8 +46,11 @@ export function run(program, args, { input = '', ...options } = {}) {
   });
 }
 
-export const ask = (farm, args, options) =>
-  run(process.execPath, [farm.command, '-C', farm.directory, ...args], options);
+export async function ask(farm, args, options) {
+  const once = () => run(process.execPath, [farm.command, '-C', farm.directory, ...args], options);
+  const first = await once();
+  return tookUpgradeStep(farm.directory, first.complaint) ? once() : first;
+}
 
 /** Returns the value of a text that is JSON, or else the text. */
 export function parsed(text) {
