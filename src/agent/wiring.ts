@@ -2,6 +2,7 @@
 import manifest from '../../package.json' with { type: 'json' };
 import type { FarmError } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
+import type { CommonCpuFeatures } from '../cluster/cpu-features.ts';
 import type { Stage } from '../cluster/messages/server/report.ts';
 import type { Use } from '../cluster/messages/server/use.ts';
 import { startGuestEviction } from './jobs/guest-eviction.ts';
@@ -62,6 +63,8 @@ interface Shared {
   hasStartedJobs?: boolean;
   membership?: Membership;
   reporter?: Reporter;
+  /** The CPU features of all nodes, by the server's latest answer. */
+  commonFeatures?: CommonCpuFeatures | undefined;
   migration?: Migration | undefined;
   swap?: NetworkSwap | undefined;
 }

@@ -18,8 +18,7 @@ function reach(home: CpuKind, others: readonly CpuKind[]): string {
   const names = (kinds: readonly CpuKind[]): string => foldNames(kinds.flatMap(({ nodes }) => nodes));
   const older = others.filter(({ flags }) => glibcMismatch(flags, home.flags) !== undefined);
   const forJobs = others.filter(({ flags }) => cpuMismatch(flags, home.flags) === undefined);
-  const condition =
-    older.length === 0 ? '' : ` (to ${names(older)} only from a login with \`adopt\`, or with --portable)`;
+  const condition = older.length === 0 ? '' : ` (to ${names(older)} only from a login with \`adopt\`, or with mosrun)`;
   const jobs = forJobs.length === 0 ? 'stay on this kind of CPU' : `can move to ${names(forJobs)}`;
   return `processes can move to ${names(others)}${condition}; self-contained jobs ${jobs}`;
 }

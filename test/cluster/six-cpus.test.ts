@@ -102,6 +102,6 @@ test('farm doctor shows which PCs can exchange programs', () => {
   expect(serverWith(broadwell, broadwell, zen3, zen5).doctor).toEqual([
     'n[1-2]: processes can move to n[3-4]; self-contained jobs can move to n3',
     'n3: processes can move to n[1-2,4]; self-contained jobs stay on this kind of CPU',
-    'n4: processes can move to n[1-3] (to n[1-3] only from a login with `adopt`, or with --portable); self-contained jobs stay on this kind of CPU',
+    'n4: processes can move to n[1-3] (to n[1-3] only from a login with `adopt`, or with mosrun); self-contained jobs stay on this kind of CPU',
   ]);
 });

@@ -84,7 +84,7 @@ describe('a server without apt', () => {
     const output = onServer('image', 'import', 'el9', makeStandIn('el9'), '--kit', kit);
     for (const row of [
       /^cluster +yes +with farm's own Node.js, Perl, CRIU$/m,
-      /^migration +partly +mosrun's jobs move/m,
+      /^migration +partly +self-contained jobs move/m,
       /^users +yes$/m,
       /^farm ssh +yes$/m,
       /^ssh between nodes +yes$/m,
@@ -192,7 +192,10 @@ describe('two nodes with EL9', () => {
 
   it('migrate a running process there and back, without losing output', async () => {
     const job = 'i=0; while [ ! -e /run/enough ]; do i=$((i+1)); echo $i; sleep 0.3; done';
-    await on('n1', `mosrun -L sh -c '${job}' >/run/count & P=$!; until [ -s /run/count ]; do sleep 1; done`);
+    await on(
+      'n1',
+      `mosrun --self-contained -L sh -c '${job}' >/run/count & P=$!; until [ -s /run/count ]; do sleep 1; done`,
+    );
     for (const [to, at] of [
       ['2', '2'],
       ['home', '0'],

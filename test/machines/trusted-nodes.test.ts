@@ -124,7 +124,7 @@ describe('a node that claims to be idle', { timeout: 240_000 }, () => {
   itInLongForm('gets nothing from a node that is short of memory, although it is always on', async () => {
     await trust([]);
     await nodes.run('touch /run/memory-pressure; echo 127.0.0.2 > always-on');
-    const pid = await start(`mosrun ${spins}`);
+    const pid = await start(`mosrun --allow-unprotected ${spins}`);
     await expect.poll(async () => (await show(pid)).used, patiently).toBeGreaterThan(8000);
     await trust([3]);
     await expect.poll(() => show(pid), patiently).toMatchObject({ node: 3, protection: 'unprotected' });
@@ -195,7 +195,7 @@ describe('a node that is not trusted', { timeout: 120_000 }, () => {
 
   itInLongForm('returns an unprotected process alive', async () => {
     const rank = 'open L, "/tmp/libmpi.so"; syscall 9, 0, 4096, 1, 2, fileno L, 0;';
-    const pid = await onTrustedNode(`mosrun perl -e '${rank} ${announce} sleep 1 while 1'`);
+    const pid = await onTrustedNode(`mosrun --allow-unprotected perl -e '${rank} ${announce} sleep 1 while 1'`);
     expect(await show(pid)).toMatchObject({ protection: 'unprotected' });
     await trust([]);
     await expect.poll(() => logged('adoption.returned').at(-1)?.['reason']).toBe('that node is not trusted');

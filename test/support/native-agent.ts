@@ -104,6 +104,7 @@ const migration = await startMigration(
     homeLost: 'kill',
     trust,
     adopt,
+    commonFeatures: () => (existsSync('/tmp/mixed-cpus') ? [] : undefined),
     alwaysOn: () => alwaysOn.addresses,
     eviction: way,
     announce,

@@ -47,7 +47,7 @@ export function openAdoption(
 
 /** Stops with the context. Moves in progress need no agent. */
 export function serveAdopted(
-  { node, stopping, table, homeLost, nodes, machine, report, log }: JobContext,
+  { node, stopping, table, homeLost, adopt, commonFeatures, nodes, machine, report, log }: JobContext,
   { jobs, adoptions, guests }: Adoption,
   balancer: Balancer,
   others: OtherKinds,
@@ -62,6 +62,8 @@ export function serveAdopted(
     place: balancer.placeProcess,
     onStart: report,
     mustOutliveHome: homeLost === 'restart',
+    // With any other setting, the login session is restricted already, unless its user has lifted that.
+    commonFeatures: () => (adopt === 'off' ? commonFeatures() : undefined),
     capacity: () => ({ home: machine(), others: [...table.members.values()] }),
   };
   async function decideLaunch(process: ProcessInfo): Promise<Launch> {

@@ -40,6 +40,8 @@ export interface MigrationOptions {
   readonly server: string;
   readonly homeLost: 'kill' | 'restart';
   readonly adopt: AdoptMode;
+  /** Returns the CPU features that all nodes have, if the nodes differ. */
+  readonly commonFeatures: () => readonly string[] | undefined;
   /** Returns the nodes that the administrator has declared always on. */
   readonly alwaysOn: () => readonly Ipv4[];
   readonly eviction: Pick<GuestEviction, 'flags' | 'isSeated'>;

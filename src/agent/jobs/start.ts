@@ -1,6 +1,7 @@
 // Starts this node's jobs: adoption, the other kinds of job (kinds.ts), and the balancer, which serves them all.
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { FarmError } from '../../base/errors.ts';
 import type { JobId } from '../../cluster/job-id.ts';
 import type { JobListed, JobReported } from '../../cluster/messages/server/jobs.ts';
 import { maxReportedJobs } from '../../cluster/messages/server/report.ts';
@@ -10,7 +11,6 @@ import type { MigrationSource } from '../hpc-source.ts';
 import { explainJob } from '../tools/why.ts';
 import { openAdoption, serveAdopted } from './adopted-jobs.ts';
 import { whyDeputyIsUnavailable } from './adoption/deputy-program.ts';
-import { noKindError } from './adoption/launch.ts';
 import { MosrunJobs } from './adoption/mosrun-jobs.ts';
 import { startBalancer } from './balancing/balancing.ts';
 import { type JobContext, type MigrationOptions, openJobContext, runDirectory } from './context.ts';
@@ -64,7 +64,8 @@ async function start(
   const { node, link, table, machine, log } = context;
   const { criuError, versions } = node;
   const noDeputy = whyDeputyIsUnavailable(versions.kernel);
-  if (criuError !== undefined && noDeputy !== undefined) throw noKindError(`this node ${noDeputy}`, criuError);
+  if (criuError !== undefined && noDeputy !== undefined)
+    throw new FarmError('migration.absent', `this node ${noDeputy}; ${criuError.message}`, criuError.hint, criuError);
 
   const kinds: JobKind[] = [];
   const guests = (): number => sumOf(kinds, (kind) => kind.guestCount());
@@ -96,7 +97,7 @@ async function start(
     });
     // Adoption is asked last, because the mosrun process of another kind's job may look like an ordinary process to it.
     kinds.push(...others, adopted);
-    // This comes last: a mosrun that finds the agent here, but not yet among the launches, starts a self-contained job.
+    // This comes last: a mosrun that finds the agent here expects an answer among the launches.
     createRequestDirectory(mosrunDirectory);
     stopAnnouncing = announceAgent(mosrunDirectory);
   } catch (error) {

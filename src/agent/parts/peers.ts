@@ -99,6 +99,7 @@ async function startPeers(
           server: settings.server,
           homeLost: config.homeLost,
           adopt: config.adopt,
+          commonFeatures: () => (shared.commonFeatures === 'all' ? undefined : shared.commonFeatures),
           names: () => watchers.map.file.names,
           alwaysOn: () => watchers.alwaysOn.addresses,
           measures: wiring.metrics.measures,

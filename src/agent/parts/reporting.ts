@@ -1,4 +1,5 @@
 // The part that reports to the server, and acts on its replies.
+import { parseCommonFeatures } from '../../cluster/cpu-features.ts';
 import { linkSpeed } from '../machine/link-speed.ts';
 import { loggedInUids } from '../machine/logged-in-users.ts';
 import { watchLoginScreen } from '../machine/login-screen.ts';
@@ -37,6 +38,7 @@ export function startReporting(wiring: Wiring, member: Member, mounts: MountWatc
       if (hasStandby) takeOverWatch ??= watchForTakeOver(wiring);
       takeOverWatch?.reported(keys()[0]);
       runCommands(body);
+      wiring.shared.commonFeatures = parseCommonFeatures(body) ?? wiring.shared.commonFeatures;
       void applyCpuFeatures(body);
     },
   });

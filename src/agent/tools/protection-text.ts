@@ -2,7 +2,7 @@
 import type { HpcJob } from '../hpc/info.ts';
 
 export function consentHint(pid: number | 'PID'): string {
-  return `to accept that risk, run migrate ${pid} NODE, start it with mosrun, or give reliable nodes always_on: true in farm.yaml`;
+  return `to accept that risk, run migrate ${pid} NODE, start it with mosrun --allow-unprotected, or give reliable nodes always_on: true in farm.yaml`;
 }
 
 /** Returns a line for each kind of protection that some of the jobs have. */

@@ -199,7 +199,7 @@ function migration(image: ReportedImage): Verdict | readonly Verdict[] {
   if (config !== undefined && !config.has('CHECKPOINT_RESTORE'))
     return no('the kernel was built without CONFIG_CHECKPOINT_RESTORE', otherKernel);
   if (kinds === 'self-contained' && hasCriu)
-    return partly(`mosrun's jobs move; other processes need Linux ${all}`, otherKernel);
+    return partly(`self-contained jobs move; other processes need Linux ${all}`, otherKernel);
   if (kinds === 'self-contained') return no(`before Linux ${all}, all jobs need CRIU`, supplyRuntime);
   return hasCriu ? yes() : partly('self-contained jobs and checkpoints need CRIU', supplyRuntime);
 }

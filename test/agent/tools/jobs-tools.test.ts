@@ -22,7 +22,7 @@ describe('why', () => {
   test('says how to consent', () => {
     expect(explainJob(hpcJob(7, { protection: 'needs-consent' }), flags, name).slice(1, 3)).toEqual([
       'it stays here, because it would be killed if it ran on another node and that node failed',
-      '  to accept that risk, run migrate 7 NODE, start it with mosrun, or give reliable nodes always_on: true in farm.yaml',
+      '  to accept that risk, run migrate 7 NODE, start it with mosrun --allow-unprotected, or give reliable nodes always_on: true in farm.yaml',
     ]);
   });
 
@@ -277,7 +277,7 @@ describe('mps', () => {
     ['unprotected', /^unprotected \(is killed.*\): \d+\n {2}.*migrate PID home\n$/],
     [
       'needs-consent',
-      /^kept at home .*: \d+\n {2}.*migrate PID NODE, start it with mosrun, or .* always_on: true.*\n$/,
+      /^kept at home .*: \d+\n {2}.*migrate PID NODE, start it with mosrun --allow-unprotected, or .* always_on: true.*\n$/,
     ],
   ] as const)('says `%s` below its table, but not unasked to a script', async (protection, expected) => {
     const { cluster, run } = toolEnvironment();

@@ -4,6 +4,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { serveLaunchRequests } from '../../../src/agent/jobs/adoption/launch-requests.ts';
 import { announceAgent } from '../../../src/agent/jobs/mosrun/request-directory.ts';
 import { isForegroundStopped, treeStats } from '../../../src/agent/jobs/proc/processes.ts';
 import { openHome } from '../../../src/agent/jobs/self-contained/home/home.ts';
@@ -62,6 +63,7 @@ const mosruns = new MosrunProcesses(node, home, {
     return 2;
   },
 });
+const stopLaunches = serveLaunchRequests(join(directory, '../launches'), log, async () => ({ kind: 'self-contained' }));
 const stopAnnouncing = announceAgent(directory);
 const findLost = createLostJobDetector(node, {
   home,
@@ -83,6 +85,7 @@ process.stdin.resume().on('data', (text) => {
 });
 process.stdin.on('end', async () => {
   clearInterval(looks);
+  stopLaunches();
   stopAnnouncing();
   mosruns.stop();
   await hosting.leave();

@@ -14,10 +14,11 @@ import {
   renameSync,
   rmdirSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
@@ -418,6 +419,10 @@ describe('when an agent stops', () => {
       writeFileSync(join(place(1), 'agent'), `${process.pid} ${stat.slice(stat.lastIndexOf(')')).split(' ')[20]}\n`);
       said = sh('echo $$ > opens.pid; exec mosrun -2 echo it ran');
       const pid = await pidIn('opens.pid');
+      const launch = join(place(1), '../launches', String(pid));
+      await expect.poll(() => existsSync(launch)).toBe(true);
+      writeFileSync(launch, 'self-contained\n');
+      rmSync(launch);
       const files = join(place(1), String(pid));
       await expect.poll(() => existsSync(files)).toBe(true);
       const fds = ['ctl', 'in', 'ret'].map((name) => openSync(join(files, name), constants.O_RDWR));
@@ -549,7 +554,13 @@ describe('a program', () => {
   });
 
   describe.each(['dash', 'bash'])('with %s as sh', (shell) => {
-    const asSh = `bash -c 'exec -a sh "$@"' - ${shell} ${join(top, 'mosrun')}`;
+    // The agent knows mosrun by the name of the file that was executed.
+    const namedShell = join(top, `as-${shell}`, 'mosrun');
+    const asSh = `bash -c 'exec -a sh "$@"' - ${namedShell} ${join(top, 'mosrun')}`;
+    beforeAll(() => {
+      mkdirSync(dirname(namedShell));
+      symlinkSync(`/bin/${shell}`, namedShell);
+    });
 
     /** Sends USR1 and USR2 to mosrun in each round, and starts the next round once the program has received both. */
     function exchange(rounds: number, prefix: string): Promise<string> {

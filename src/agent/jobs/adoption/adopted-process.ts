@@ -41,8 +41,10 @@ import {
   isRunning,
   missingProgramError,
   type ProcessId,
+  selfContainedHint,
   signalProcess,
   startRecordedDeputy,
+  whyDeputyIsUnavailable,
 } from './deputy-program.ts';
 import { hasNomigVariable } from './locks.ts';
 import type { MosrunJobs } from './mosrun-jobs.ts';
@@ -167,6 +169,11 @@ export class AdoptedProcess {
     return isUnprotected(this.stay);
   }
 
+  /** True if it belongs to a mosrun job. */
+  get isInJob(): boolean {
+    return this.options.jobs.of(this.record.pid) !== undefined;
+  }
+
   get isLost(): boolean {
     return this.state.isLost;
   }
@@ -189,7 +196,7 @@ export class AdoptedProcess {
     return this.state.backoff.readsCpuClock;
   }
 
-  /** True if its deputy has seen it take a file lock, so that it leaves only with consent. */
+  /** True if its deputy has seen it take a file lock, so that it leaves only with consent, or in a job. */
   get takesLocks(): boolean {
     return this.state.backoff.takesLocks;
   }
@@ -205,7 +212,13 @@ export class AdoptedProcess {
 
   consent(): Consent {
     const { pid, chosenNode } = this.record;
-    return { isInJob: this.options.jobs.of(pid) !== undefined, chosenNode, alwaysOn: this.options.alwaysOn() };
+    const job = this.options.jobs.of(pid);
+    return {
+      allowsUnprotected: job?.allowsUnprotected === true,
+      jobNodes: job?.named === undefined ? [] : namedBy(this.read()?.uids[0], job.named),
+      chosenNode,
+      alwaysOn: this.options.alwaysOn(),
+    };
   }
 
   hasConsentFor(node: number): boolean {
@@ -276,7 +289,10 @@ export class AdoptedProcess {
       const { message, hint = '' } = missingProgramError();
       return [{ code: 'deputy', message, remedy: hint }];
     }
-    const blockers = blockersOf(process, this.record.deputy?.pid, this.options.jobs.of(process.pid) !== undefined);
+    const unavailable = whyDeputyIsUnavailable(this.node.versions.kernel);
+    if (unavailable !== undefined)
+      return [{ code: 'deputy', message: `this node ${unavailable}`, remedy: selfContainedHint }];
+    const blockers = blockersOf(process, this.record.deputy?.pid, this.isInJob);
     return [...this.node.trust.blockersOf(process), ...blockers];
   }
 
@@ -376,7 +392,8 @@ export class AdoptedProcess {
         reservation = await this.reserve(to, offer, neededFeatures, process);
       }
       const isAsked = reason === 'asked';
-      const terms = { isTrial: mustPay && !this.consent().isInJob, avoidsLocks: !isAsked && !this.hasConsentFor(to) };
+      const { isInJob } = this;
+      const terms = { isTrial: mustPay && !isInJob, avoidsLocks: !isAsked && !isInJob && !this.hasConsentFor(to) };
       await this.depart(reservation, protection, isAsked, terms);
       const ms = Math.round(this.node.now() - began);
       this.node.log('info', 'adoption.done', { job: this.id, user: reservation.identity.uid, processes: 1, to, ms });

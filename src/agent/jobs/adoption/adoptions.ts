@@ -21,8 +21,9 @@ import { statOf } from '../proc/processes.ts';
 import { AdoptedProcess, type AdoptedProcessOptions } from './adopted-process.ts';
 import { Candidates, type CandidatesOptions } from './candidates.ts';
 import { consentFor } from './consent.ts';
-import { isRunning, signalProcess } from './deputy-program.ts';
+import { isRunning, type ProcessId, signalProcess } from './deputy-program.ts';
 import { type Hold, otherWaysHint } from './holds.ts';
+import { JobOrphans } from './job-orphans.ts';
 import { JobPlacement } from './job-placement.ts';
 import { type Locks, openLocks } from './locks.ts';
 import { describePermitted, inBoth, namedBy, noPermittedNode } from './permitted-nodes.ts';
@@ -58,6 +59,7 @@ export class Adoptions {
   private readonly options: AdoptionsOptions & AdoptedProcessOptions;
   private readonly locks: Locks;
   private readonly busy: Candidates;
+  private readonly orphans: JobOrphans;
   private readonly placement: JobPlacement;
   private readonly revokeStays: (stays: readonly RevocableStay[]) => void;
   /** The processes that must stay at home for now, with their descendants. */
@@ -78,6 +80,7 @@ export class Adoptions {
     };
     this.revokeStays = createStayRevoker(() => true, node.now);
     this.locks = openLocks(join(options.directory, '..', 'locked'));
+    this.orphans = new JobOrphans(node.log, (pid) => this.busy.noteReturn(pid));
     this.busy = new Candidates(node, {
       ...options,
       track: ({ pid, start }) => {
@@ -85,6 +88,7 @@ export class Adoptions {
           this.known.get(pid)?.record.start === start && options.which !== 'off'
             ? this.known.get(pid)
             : this.track(pid);
+        if (one === undefined && options.which === 'off') void this.orphans.examine({ pid, start });
         return one?.record.start === start ? one : undefined;
       },
       isLocked: (pid) => this.isLocked(pid),
@@ -94,7 +98,7 @@ export class Adoptions {
       track: (pid) => this.track(pid),
       isAway: (pid) => this.isAway(pid),
       isLocked: (pid) => this.isLocked(pid),
-      move: (id, to, namingUid) => this.moveWithConsent(id, to, namingUid),
+      move: (id, to, namingUid) => this.moveAsAsked(id, to, namingUid),
     });
     for (const record of findRecords(options.directory, readAdoptionRecord)) {
       const one = new AdoptedProcess(node, this.options, record);
@@ -134,6 +138,7 @@ export class Adoptions {
       this.busy.noteExit(pid);
       this.known.delete(pid);
     }
+    this.orphans.prune();
     this.recallFromUntrusted();
   }
 
@@ -322,11 +327,15 @@ export class Adoptions {
     return this.known.get(pid)?.isHome === false;
   }
 
+  private stemsFromMosrun(process: ProcessId): boolean {
+    return this.options.jobs.of(process.pid) !== undefined || this.orphans.has(process);
+  }
+
   /** Returns undefined if the process has ended, or adoption is off and no mosrun has started it. */
   track(pid: number): AdoptedProcess | undefined {
     const start = statOf(pid)?.start;
     if (start === undefined) return undefined;
-    if (this.options.which === 'off' && !this.isAway(pid) && this.options.jobs.of(pid) === undefined) return undefined;
+    if (this.options.which === 'off' && !this.isAway(pid) && !this.stemsFromMosrun({ pid, start })) return undefined;
     if (this.known.get(pid)?.record.start !== start) {
       this.known.get(pid)?.forget();
       this.known.set(pid, new AdoptedProcess(this.node, this.options, { pid, start }));
@@ -404,15 +413,18 @@ export class Adoptions {
 
   private protectionOf(one: AdoptedProcess): HpcJob['protection'] {
     if (one.host !== undefined) return one.isUnprotected ? 'unprotected' : 'protected';
-    return this.busy.lacksProtection(one) && !one.consent().isInJob ? 'needs-consent' : undefined;
+    return this.busy.lacksProtection(one) && !one.consent().allowsUnprotected ? 'needs-consent' : undefined;
   }
 
-  /** A user's move is her consent for that node, unless it fails. So is her naming it, which replaces an earlier one. */
-  private async moveWithConsent(id: JobId, to: number, uid: number | undefined): Promise<unknown> {
+  /**
+   * Naming a node is a user's consent for it, which replaces an earlier one unless the move fails. `uid` is undefined if
+   * she has left the choice to the balancer.
+   */
+  private async moveAsAsked(id: JobId, to: number, uid: number | undefined): Promise<unknown> {
     const one = this.find(id);
     const { chosenNode: before, named } = one?.record ?? {};
     const isNamed = uid !== undefined && uid === one?.read()?.uids[0];
-    one?.chooseNode(to);
+    one?.chooseNode(uid === undefined ? undefined : to);
     // Until it has moved, it may also stay where it is.
     if (isNamed) one?.setNamed({ uid, nodes: [...namedBy(uid, named), to] });
     const error = await this.move(id, to, 'asked');

@@ -43,8 +43,9 @@ interface Found {
   readonly isBlocked: boolean;
 }
 
-/** A process keeps its locks while its node is silent, so it needs consent even if it is protected. */
-const takesLocks = (one: AdoptedProcess): boolean => one.takesLocks || one.estimator.recent.takesLocks;
+/** A process keeps its locks while its node is silent, so even a protected one needs consent, or mosrun. */
+const takesLocks = (one: AdoptedProcess): boolean =>
+  (one.takesLocks || one.estimator.recent.takesLocks) && !one.isInJob;
 
 export class Candidates {
   isShortOfMemory = false;
@@ -72,7 +73,7 @@ export class Candidates {
     const { which, jobs, networkRate } = this.options;
     this.isShortOfMemory = isShortOfMemory;
     this.crowdedCpus = crowdedCpus;
-    const isOn = which !== 'off' || jobs.all().length > 0;
+    const isOn = which !== 'off' || jobs.hasHadAny;
     const isBusy = isComputing || (this.node.trust.sharesFiles && networkRate() >= minNetworkRate);
     if (isOn && isBusy) this.scanner.scanIfDue();
     else this.scanner.forgetAll();
@@ -159,7 +160,7 @@ export class Candidates {
   /** Returns why the balancer skips a process at home that could migrate. */
   holdOf(one: AdoptedProcess, process: ProcessInfo): Hold | undefined {
     const job = this.options.jobs.of(process.pid);
-    if (this.options.which === 'users' && originOf(process) !== 'session' && job === undefined) return serviceHold;
+    if (this.options.which !== 'all' && originOf(process) !== 'session' && job === undefined) return serviceHold;
     if (this.lacksPermittedNode(one)) return { message: noPermittedNode };
     if (takesLocks(one) && this.nodesOpenTo(one)?.size === 0) return fileLocksHold;
     return this.holdByEstimateOf(one, process, job);

@@ -4,8 +4,10 @@ import type { Protection } from './state-files.ts';
 
 /** The sources of consent for a process to die with another node. */
 export interface Consent {
-  /** Its user has started it with mosrun, which holds for every node. */
-  readonly isInJob: boolean;
+  /** Its user has started it with mosrun --allow-unprotected, which holds for every node. */
+  readonly allowsUnprotected: boolean;
+  /** The nodes that its user has named for its job. */
+  readonly jobNodes: readonly number[];
   /** The node to which its user has last moved it. */
   readonly chosenNode: number | undefined;
   /** The nodes that the administrator has declared always on. */
@@ -13,16 +15,18 @@ export interface Consent {
 }
 
 /** Returns what allows an unprotected stay on a node, or undefined if nothing does. */
-export function consentFor({ isInJob, chosenNode, alwaysOn }: Consent, node: number): string | undefined {
-  if (isInJob) return 'it was started with mosrun';
-  if (node === chosenNode) return 'it was moved there on request';
-  return alwaysOn.has(node) ? 'that node is always on' : undefined;
+export function consentFor(consent: Consent, node: number): string | undefined {
+  if (consent.allowsUnprotected) return 'it was started with mosrun --allow-unprotected';
+  if (consent.jobNodes.includes(node)) return 'its user has named that node for its job';
+  if (node === consent.chosenNode) return 'it was moved there on request';
+  return consent.alwaysOn.has(node) ? 'that node is always on' : undefined;
 }
 
 /** Returns the nodes where a process may stay unprotected; undefined stands for all. */
-export function consentedNodes({ isInJob, chosenNode, alwaysOn }: Consent): ReadonlySet<number> | undefined {
-  if (isInJob) return undefined;
-  return chosenNode === undefined ? alwaysOn : new Set([...alwaysOn, chosenNode]);
+export function consentedNodes(consent: Consent): ReadonlySet<number> | undefined {
+  const { allowsUnprotected, jobNodes, chosenNode, alwaysOn } = consent;
+  if (allowsUnprotected) return undefined;
+  return new Set([...alwaysOn, ...jobNodes, ...(chosenNode === undefined ? [] : [chosenNode])]);
 }
 
 /**

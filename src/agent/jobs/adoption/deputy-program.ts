@@ -20,6 +20,9 @@ export const deputyProgram = (): string => join(dirname(process.argv[1] ?? ''), 
 export const missingProgramError = (): FarmError =>
   new FarmError('deputy.missing', `this node lacks ${deputyProgram()}`, 'run farm doctor on the server');
 
+export const selfContainedHint =
+  'mosrun --self-contained moves a program in another way, which it can notice (farm docs jobs/self-contained)';
+
 /** PAGEMAP_SCAN came with Linux 6.7. */
 const minKernel = [6, 7] as const;
 

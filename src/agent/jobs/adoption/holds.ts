@@ -14,7 +14,7 @@ export const otherWaysHint =
 
 export const serviceHold: Hold = {
   message:
-    'it was started by a service such as cron, and this node moves only programs of login sessions (adopt: users); ' +
+    'it was started by a service such as cron, and this node moves only programs of login sessions; ' +
     'start it with mosrun to have it leave anyway',
 };
 

@@ -25,8 +25,8 @@ export interface MovableProcesses {
   isAway(pid: number): boolean;
   isLocked(pid: number): boolean;
   /**
-   * Moves a process with its user's consent. `namingUid`: the user who has named the node, unless the balancer has
-   * chosen it. Resolves with the error if the move fails.
+   * Moves a process at its user's request. `namingUid`: the user who has named the node, and so consents, unless the
+   * balancer has chosen it. Resolves with the error if the move fails.
    */
   move(id: JobId, to: number, namingUid: number | undefined): Promise<unknown>;
 }

@@ -11,10 +11,9 @@ import { deputyProgram } from './deputy-program.ts';
 import { type ProcessInfo, readProcessInfo } from './process-info.ts';
 
 export type Launch =
-  /** `file`: the argument of `farm-deputy exec`. */
-  | { readonly kind: 'exec'; readonly file: string }
-  /** `notice`: why, if the user has not asked for it. */
-  | { readonly kind: 'self-contained'; readonly notice?: string };
+  /** `file`: the argument of `farm-deputy exec`. `notice`: why the program will not move, if it will not. */
+  | { readonly kind: 'exec'; readonly file: string; readonly notice: string | undefined }
+  | { readonly kind: 'self-contained' };
 
 /** mosrun opens its FIFO just after creating it. If these attempts come too early, the next scan finds it again. */
 const openIntervalMs = 5;
@@ -73,7 +72,7 @@ export function serveLaunchRequests(
 }
 
 function linesOf(launch: Launch): readonly string[] {
-  return launch.kind === 'exec' ? [launch.kind, deputyProgram(), launch.file] : [launch.kind, launch.notice ?? ''];
+  return launch.kind === 'exec' ? [launch.kind, deputyProgram(), launch.file, launch.notice ?? ''] : [launch.kind];
 }
 
 function notMosrunError(pid: string): FarmError {

@@ -1,6 +1,6 @@
 // Records the ordinary mosrun jobs of this node. Such a job is an ordinary process with its descendants, and the
 // options of its mosrun apply to each of them. The records are in /run, for the next agent.
-import { chownSync, mkdirSync, writeFileSync } from 'node:fs';
+import { chownSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { removeTree } from '../../../base/files/remove-tree.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
@@ -12,8 +12,12 @@ import { findRecords, type MosrunJob, type NamedNodes, readMosrunJob, writeState
 
 /** Users can open the file that is theirs, but list nothing. */
 const directoryMode = 0o711;
+/** An empty directory among the records, which the first job since the boot creates. */
+const usedMark = 'used';
 
 export class MosrunJobs {
+  /** True once a job has started. Its descendants may outlive it. */
+  hasHadAny: boolean;
   /** Keyed by the pid of the first process. */
   private readonly jobs = new Map<number, MosrunJob>();
   private readonly directory: string;
@@ -22,6 +26,7 @@ export class MosrunJobs {
     this.directory = directory;
     mkdirSync(directory, { recursive: true, mode: directoryMode });
     for (const job of findRecords(directory, readMosrunJob)) this.jobs.set(job.pid, job);
+    this.hasHadAny = this.jobs.size > 0 || existsSync(join(directory, usedMark));
   }
 
   all(): readonly MosrunJob[] {
@@ -54,6 +59,8 @@ export class MosrunJobs {
   /** Records a job. Returns the path of a file with `command`, which only the user `uid` can read. */
   add(job: MosrunJob, uid: number, command: Buffer): string {
     this.remove(job.pid);
+    mkdirSync(join(this.directory, usedMark), { recursive: true });
+    this.hasHadAny = true;
     const file = join(this.directoryOf(job.pid), 'command');
     mkdirSync(this.directoryOf(job.pid), { mode: directoryMode });
     this.save(job);

@@ -64,6 +64,8 @@ export const readMosrunJob = objectParser(() => ({
   allowed: optional(listOf(maxNodeId, integer)),
   hint: optional(z.enum(['cpu', 'io'])),
   portable: optional(flag),
+  /** mosrun --allow-unprotected. */
+  allowsUnprotected: optional(flag),
   /** The files of mosrun's standard streams, and its other descriptors. An older agent omits them. */
   streams: optional(listOf(3, text)),
   inherited: optional(listOf(maxInherited, object({ fd: integer, file: text }))),

@@ -23,6 +23,8 @@ export interface MosrunCommand {
   readonly unlocks: boolean;
   /** Set by --portable. */
   readonly portable?: true;
+  /** Set by --allow-unprotected: its user accepts that a process is killed if the node that runs it fails. */
+  readonly allowsUnprotected?: true;
   /** Set by --wide: the memory that each worker is expected to need. */
   readonly workerBytes?: number;
   /** True for a job that must be able to outlive its home, and so cannot use it for system calls. */
@@ -43,7 +45,7 @@ const maxWorkerMegabytes = 999_999;
 
 const usages: Readonly<Record<string, string>> = {
   mosrun:
-    'mosrun [-h|-ID|-jLIST|-b] [-F] [-l|-L|-k] [-c|-i] [-n|-s|-f|-t SECONDS|-d KEEP] [-A MINUTES] [--self-contained] [--portable] [--wide[=MB]] [-z] PROGRAM [ARGUMENT...], or mosrun -R JOB',
+    'mosrun [-h|-ID|-jLIST|-b] [-F] [-l|-L|-k] [-c|-i] [-n|-s|-f|-t SECONDS|-d KEEP] [-A MINUTES] [--allow-unprotected] [--self-contained] [--portable] [--wide[=MB]] [-z] PROGRAM [ARGUMENT...], or mosrun -R JOB',
   nomig: 'nomig [-z] PROGRAM [ARGUMENT...]',
   runhome: 'runhome [-z] PROGRAM [ARGUMENT...]',
   runon: 'runon ID [-F] [-z] PROGRAM [ARGUMENT...]',
@@ -66,6 +68,7 @@ interface ParsedOptions {
   restore?: string;
   named: boolean;
   portable?: true;
+  allowsUnprotected?: true;
   selfContained?: true;
   workerMegabytes?: number;
 }
@@ -92,6 +95,7 @@ const flags: Readonly<Record<string, Partial<ParsedOptions>>> = {
 };
 
 const longFlags: Readonly<Record<string, Partial<ParsedOptions>>> = {
+  '--allow-unprotected': { allowsUnprotected: true },
   '--portable': { portable: true },
   '--self-contained': { selfContained: true },
   '--wide': { workerMegabytes: defaultWorkerMegabytes },
@@ -143,7 +147,7 @@ function parse(name: string, args: readonly string[], nodes: MapNodes): MosrunCo
   if (program === undefined || program === '') throw usageError('name a program');
   const argv0 = parsed.named ? rest.shift() : undefined;
   if (parsed.named && argv0 === undefined) throw usageError('-z requires the argv[0] name after the program');
-  const { restore, place = { kind: 'here' }, force, portable, unlocks } = parsed;
+  const { restore, place = { kind: 'here' }, force, unlocks } = parsed;
   const isSelfContained = parsed.selfContained || parsed.checkpoint !== undefined || restore !== undefined;
   return {
     args: [program, ...rest],
@@ -154,9 +158,16 @@ function parse(name: string, args: readonly string[], nodes: MapNodes): MosrunCo
     options: toJobOptions(parsed),
     ...workerSize(parsed),
     unlocks: unlocks === true,
-    ...(portable && { portable }),
+    ...givenFlags(parsed),
     ...(isSelfContained && { isSelfContained }),
   };
+}
+
+function givenFlags({
+  portable,
+  allowsUnprotected,
+}: ParsedOptions): Pick<MosrunCommand, 'portable' | 'allowsUnprotected'> {
+  return { ...(portable && { portable }), ...(allowsUnprotected && { allowsUnprotected }) };
 }
 
 function workerSize(parsed: ParsedOptions): Pick<MosrunCommand, 'workerBytes'> {

@@ -51,9 +51,16 @@ const tzcntFlag = 'tzcnt';
 
 export const mayRelyOnTzcnt = (needed: readonly string[]): boolean => needed.includes(tzcntFlag);
 
-/** Returns the features that a host must know of: those that glibc may use in this process. Throws read errors. */
-export async function featuresOfAdopted(pid: number, cpu = ownFeatures()): Promise<readonly string[]> {
-  const allowed = (await allowedIn(pid)) ?? cpu;
+/**
+ * Returns the features that a host must know of: those that glibc may use in this process, or `imposed` if it is about
+ * to be restricted to those. Throws read errors.
+ */
+export async function featuresOfAdopted(
+  pid: number,
+  cpu = ownFeatures(),
+  imposed?: readonly string[],
+): Promise<readonly string[]> {
+  const allowed = imposed ?? (await allowedIn(pid)) ?? cpu;
   const isBaseline = !cpu.includes('bmi1') || (!allowed.includes('bmi1') && (await hasOnlyGenericCode([pid])));
   return isBaseline ? allowed : [...allowed, tzcntFlag];
 }

@@ -9,11 +9,18 @@ import { readAlwaysOnFile } from '../../../../src/agent/membership/cluster-files
 
 test.each([
   ['nothing', {}, []],
-  ['mosrun', { isInJob: true }, [2, 3, 4]],
+  ['mosrun --allow-unprotected', { allowsUnprotected: true }, [2, 3, 4]],
+  ['mosrun -j', { jobNodes: [2, 3] }, [2, 3]],
   ['migrate', { chosenNode: 3 }, [3]],
   ['always_on and migrate', { alwaysOn: new Set([2]), chosenNode: 4 }, [2, 4]],
 ])('%s gives consent for the right nodes', (_, given, expected) => {
-  const consent = { isInJob: false, chosenNode: undefined, alwaysOn: new Set<number>(), ...given };
+  const consent = {
+    allowsUnprotected: false,
+    jobNodes: [],
+    chosenNode: undefined,
+    alwaysOn: new Set<number>(),
+    ...given,
+  };
   expect([2, 3, 4].filter((node) => consentFor(consent, node) !== undefined)).toEqual(expected);
   expect([...(consentedNodes(consent) ?? [2, 3, 4])]).toEqual(expected);
 });
