@@ -2,6 +2,7 @@
 // guests yield to console users and shutdown, and survive a power cut.
 import { execFileSync } from 'node:child_process';
 import { chmodSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { constants } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parseDocument } from 'yaml';
@@ -160,6 +161,19 @@ test('a node takes guests again once its user has left', async () => {
   expect(await three.on('n2', `${unblocked}; journalctl -u farm-agent -o cat | grep ^person`, 180)).toContain(
     'person.left',
   );
+});
+
+test("a lock on another node's file is refused, and on the node's own it is the real one", async () => {
+  await three.on('n3', 'touch /tmp/locked');
+  // A shared and an exclusive flock, F_GETLK and F_SETLKW.
+  const locks = /* perl */ `open my $file, "+<", shift or die; my $range = pack "s x30", 1;
+    print join(",", map { $_->() ? "granted" : $! + 0 } sub { flock $file, 1 }, sub { flock $file, 2 },
+      sub { fcntl $file, 5, $range }, sub { fcntl $file, 7, $range }), "\\n"`;
+  expect(await n1(`perl -e '${locks.replaceAll('\n', '')}' /mfs/3/tmp/locked`)).toBe(
+    Array(4).fill(constants.errno.ENOLCK).join(),
+  );
+  expect(await n1('grep " /mfs " /proc/mounts')).toMatch(/ nfs rw,sync,nosuid,nodev,/);
+  expect(await three.on('n3', 'flock /tmp/locked flock -n /mfs/3/tmp/locked true; echo $?; rm /tmp/locked')).toBe('1');
 });
 
 test('a program that reads a file of another node goes there, and obeys `mosctl nomfs`', async () => {

@@ -11,6 +11,7 @@ import { ReplyCache } from '../../protocols/rpc/reply-cache.ts';
 import { startRpcServer } from '../../protocols/rpc/server.ts';
 import { LiveTree } from '../../vfs/live-tree.ts';
 import { keepMounted } from '../mfs/keep-mounted.ts';
+import { mountLoopback } from '../mfs/loopback-mount.ts';
 import { hpcMountOptions } from '../mfs/mount-options.ts';
 import { hpcDirectory } from './hpc-directory.ts';
 import type { HpcSource } from './source.ts';
@@ -80,9 +81,7 @@ export async function startHpc(source: HpcSource, options: HpcOptions): Promise<
       : await keepMounted({
           service: 'hpc',
           at: mountPoint,
-          port: nfs.port,
-          path: exportPath,
-          options: hpcMountOptions,
+          mount: () => mountLoopback(mountPoint, nfs.port, exportPath, hpcMountOptions),
           log,
         });
   return {

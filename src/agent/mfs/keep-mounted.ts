@@ -2,7 +2,7 @@
 // kernel's NFS client.
 import { errorMessage, FarmError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
-import { mountLoopback, unmount } from './loopback-mount.ts';
+import { replaceMount, unmount } from './loopback-mount.ts';
 
 /** Ten minutes in total. Limited because the kernel may lack an NFS client. */
 const maxAttempts = 60;
@@ -12,9 +12,8 @@ export interface KeepMountedOptions {
   /** Prefix of the log events. */
   readonly service: 'hpc' | 'mfs';
   readonly at: string;
-  readonly port: number;
-  readonly path: string;
-  readonly options: string;
+  /** Makes one attempt. */
+  readonly mount: () => Promise<void>;
   readonly log: Log;
 }
 
@@ -22,9 +21,7 @@ export interface KeepMountedOptions {
 export async function keepMounted({
   service,
   at,
-  port,
-  path,
-  options,
+  mount,
   log,
 }: KeepMountedOptions): Promise<{ readonly end: () => Promise<void> }> {
   let mounted = false;
@@ -32,7 +29,7 @@ export async function keepMounted({
   let trying: Promise<void> = Promise.resolve();
   const attempt = async (left: number): Promise<void> => {
     try {
-      await mountLoopback(at, port, path, options);
+      await replaceMount(at, mount);
       mounted = true;
       log('info', `${service}.mounted`, { at });
     } catch (error) {

@@ -6,18 +6,22 @@ import { run } from '../../base/processes.ts';
 /** Ample, since the server is this process. */
 const commandTimeoutMs = 30_000;
 
-/** Mounts `path` on `at`, replacing any mount left by a killed agent. Throws `FarmError` `hpc.mount`. */
-export async function mountLoopback(at: string, port: number, path: string, options: string): Promise<void> {
+/** Lets `mount` replace any mount that a killed agent has left on `at`. Throws `FarmError` `hpc.mount`. */
+export async function replaceMount(at: string, mount: () => Promise<void>): Promise<void> {
   try {
     if (isNfsMount(await readFile('/proc/self/mountinfo', 'utf8'), at)) await unmount(at);
     await mkdir(at, { recursive: true });
-    // -i keeps mount(8) from running mount.nfs, which is in nfs-common and missing on nodes; the kernel calls MOUNT
-    // itself.
-    const args = ['-i', '-t', 'nfs', '-o', `${options},port=${port},mountport=${port}`, `127.0.0.1:${path}`, at];
-    await run('mount', args, { signal: AbortSignal.timeout(commandTimeoutMs) });
+    await mount();
   } catch (error) {
     throw mountError(at, error);
   }
+}
+
+/** Mounts the export `path` on `at`. Throws `FarmError` `program.failed`. */
+export async function mountLoopback(at: string, port: number, path: string, options: string): Promise<void> {
+  // -i keeps mount(8) from running mount.nfs, which is in nfs-common and missing on nodes; the kernel calls MOUNT itself.
+  const args = ['-i', '-t', 'nfs', '-o', `${options},port=${port},mountport=${port}`, `127.0.0.1:${path}`, at];
+  await run('mount', args, { signal: AbortSignal.timeout(commandTimeoutMs) });
 }
 
 export function mountError(at: string, error: unknown): FarmError {

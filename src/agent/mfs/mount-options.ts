@@ -1,7 +1,6 @@
 // nfs(5) mount options for /hpc, /mfs and job roots. Rationale: src/agent/mfs/README.md.
 
 const protocols = 'vers=3,proto=tcp,mountproto=tcp';
-const common = `${protocols},nolock,nodev,addr=127.0.0.1`;
 
 /** Small enough for a 512 MB machine to buffer several requests at either end. */
 const transferSizes = 'rsize=131072,wsize=131072';
@@ -13,7 +12,7 @@ export const maxMfsCacheSeconds = 60;
  * No caching, because values are live; synchronous writes, so that the writer sees errors. With a dead agent, `soft`
  * makes listing / return EIO after seconds instead of hanging.
  */
-export const hpcMountOptions = `${common},noac,lookupcache=none,soft,timeo=30,retrans=1,nosuid,noexec`;
+export const hpcMountOptions = `${protocols},nolock,nodev,addr=127.0.0.1,noac,lookupcache=none,soft,timeo=30,retrans=1,nosuid,noexec`;
 
 /**
  * With `seconds` = 0, nothing is cached and writes are synchronous (`noac` implies `sync`). Otherwise positive lookups,
@@ -23,7 +22,7 @@ export const hpcMountOptions = `${common},noac,lookupcache=none,soft,timeo=30,re
 export function mfsOptions(seconds: number): string {
   const times = ['acregmin', 'acregmax', 'acdirmin', 'acdirmax'].map((name) => `${name}=${seconds}`);
   const caching = seconds === 0 ? 'noac,lookupcache=none,nordirplus' : `sync,lookupcache=positive,${times.join(',')}`;
-  return `${common},${transferSizes},${caching},soft,timeo=300,retrans=1,nosuid`;
+  return `${protocols},${transferSizes},${caching},soft,timeo=300,retrans=1,nosuid`;
 }
 
 /**

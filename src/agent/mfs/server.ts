@@ -16,16 +16,16 @@ import { statusNumbers } from '../../protocols/nfs/status.ts';
 import { writePostAttributes } from '../../protocols/nfs/v3/attributes.ts';
 import { defaultLimits } from '../../protocols/rpc/limits.ts';
 import { type Call, decodeCall, encodeReply } from '../../protocols/rpc/message.ts';
-import { type RpcServerOptions, startRpcServer } from '../../protocols/rpc/server.ts';
+import { startRpcServer } from '../../protocols/rpc/server.ts';
 import { LiveTree } from '../../vfs/live-tree.ts';
 import { type FilesHeader, filesPurpose, readFilesHeader } from '../messages/files.ts';
 import type { Logins } from '../sealed/logins.ts';
 import { refusedBody } from './error-replies.ts';
 import { ThreadedFiles } from './files-thread.ts';
-import { keepMounted } from './keep-mounted.ts';
 import { handleKey, type LocalFiles, onlyNfsVersion3, openLocalFiles } from './local-files.ts';
 import { type MfsMember, mfsDirectory } from './mfs-directory.ts';
-import { mfsOptions } from './mount-options.ts';
+import { mountMfs } from './mfs-mount.ts';
+import type { NfsParts } from './network/private-server.ts';
 import { createNodeRelay } from './node-relay.ts';
 import { OwnRoot } from './own-root.ts';
 import { OwnTree } from './own-tree.ts';
@@ -33,7 +33,7 @@ import { mfsFsid, ownerOf } from './owners.ts';
 import { RemoteFiles, serveCalls } from './remote-files.ts';
 import { limitToLogin } from './sealed-calls.ts';
 
-/** Loopback-only NFS port, adjacent to that of /hpc (4661). */
+/** Loopback-only NFS port, adjacent to that of /hpc (4661). The agent's own mount has another socket: mfs-mount.ts. */
 const defaultMfsPort = 4662;
 const defaultState = '/run/farm-agent/mfs';
 
@@ -93,7 +93,7 @@ interface MfsOptions {
 export interface MfsService extends Service {
   readonly port: number;
   /** For serving the same NFS programs on another socket. */
-  readonly nfs: Pick<RpcServerOptions, 'programs' | 'passOn' | 'limits'>;
+  readonly nfs: NfsParts;
   readonly locate: LocalFiles['locate'];
   /** Makes a node start the thread that serves its files to jobs. */
   readonly wake: (node: number) => Promise<unknown>;
@@ -144,7 +144,7 @@ export async function startMfs(options: MfsOptions): Promise<MfsService> {
     }),
     limits,
   };
-  const { port = defaultMfsPort, privileged = true } = options;
+  const { port = defaultMfsPort, privileged = true, cacheSeconds = 0 } = options;
   const nfs = await startRpcServer({
     ...parts,
     name: 'mfs',
@@ -160,14 +160,7 @@ export async function startMfs(options: MfsOptions): Promise<MfsService> {
   const mount =
     mountPoint === undefined
       ? undefined
-      : await keepMounted({
-          service: 'mfs',
-          at: mountPoint,
-          port: nfs.port,
-          path: exportPath,
-          options: mfsOptions(options.cacheSeconds ?? 0),
-          log,
-        });
+      : await mountMfs({ at: mountPoint, path: exportPath, state, nfs: parts, cacheSeconds, log });
   const ownTree = mountPoint === undefined ? undefined : new OwnTree({ top, at: join(mountPoint, String(self)), log });
   let closing: Promise<void> | undefined;
   const close = async () => {

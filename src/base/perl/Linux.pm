@@ -121,6 +121,7 @@ sub MS_RDONLY() { 1 }
 sub MS_NOSUID() { 2 }
 sub MS_NODEV() { 4 }
 sub MS_NOEXEC() { 8 }
+sub MS_SYNCHRONOUS() { 16 }
 sub MS_REMOUNT() { 32 }
 sub MS_BIND() { 0x1000 }
 sub MS_REC() { 0x4000 }

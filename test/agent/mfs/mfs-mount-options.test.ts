@@ -9,6 +9,10 @@ test('/mfs caches nothing by default', () => {
   expect(mfsOptions(0)).not.toMatch(/ac(?:reg|dir)m/);
 });
 
+test('the kernel grants no lock in /mfs by itself', () => {
+  for (const seconds of [0, 3]) expect(mfsOptions(seconds)).not.toMatch(/nolock|local_lock/);
+});
+
 test('MFSCACHE caches names, attributes and listings, but never negative lookups or writes', () => {
   const options = mfsOptions(3).split(',');
   for (const option of ['sync', 'lookupcache=positive', 'acregmin=3', 'acregmax=3', 'acdirmin=3', 'acdirmax=3'])

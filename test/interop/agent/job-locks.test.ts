@@ -16,13 +16,9 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type NodeLockRequest, wholeFile } from '../../../src/agent/jobs/self-contained/locks/holders.ts';
 import { HomeLocks } from '../../../src/agent/jobs/self-contained/locks/home-locks.ts';
-import {
-  hasNetwork,
-  openSockets,
-  randomRootAddress,
-  rootAddressIn,
-} from '../../../src/agent/jobs/self-contained/locks/private-network.ts';
+import { randomRootAddress, rootAddressIn } from '../../../src/agent/jobs/self-contained/locks/root-addresses.ts';
 import { serveLocks } from '../../../src/agent/jobs/self-contained/locks/service.ts';
+import { hasNetwork, openSockets } from '../../../src/agent/mfs/network/private-network.ts';
 import { run } from '../../../src/base/processes.ts';
 import { FileHandles, handleFileId } from '../../../src/protocols/nfs/handles.ts';
 import { fakeProgram } from '../../support/on-path.ts';
@@ -263,15 +259,15 @@ test.for([
     fault: 'is too slow',
     script: 'setTimeout(() => {}, 60_000)',
     timeoutMs: 100,
-    message: 'the network namespace for job roots was not ready within 0.1 s',
+    message: "the network namespace for the agent's mounts was not ready within 0.1 s",
     hint: 'the node may be overloaded, so try again',
   },
   {
     fault: 'ends without a word',
     script: 'process.exit(3)',
     timeoutMs: 30_000,
-    message: 'the network namespace for job roots cannot be created: its helper ended with 3',
-    hint: 'it needs root, and a kernel with network namespaces',
+    message: "the network namespace for the agent's mounts cannot be created: its helper ended with 3",
+    hint: 'it needs root, Perl, and a kernel with network namespaces',
   },
 ])(
   "a node says so if the helper for the job roots' network $fault, and the next attempt works",

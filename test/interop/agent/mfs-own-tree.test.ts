@@ -56,6 +56,12 @@ test('the node sees its own files, and the other mounts as empty directories, /m
   expect(await ask('mkdir mfs/1/proc/d')).toMatch(/Read-only file system/);
 });
 
+test('a network namespace that is bound to a file, as that of /mfs is, does not get into the copy', async () => {
+  await quietly(': > tmp/network; unshare --net=tmp/network true');
+  await quietly('check');
+  expect(await ask('stat -f -c %T tmp/network mfs/1/tmp/network')).toBe('nsfs\ntmpfs');
+});
+
 test('a later mount appears at once, and leaves with its original', async () => {
   await quietly('check');
   expect(await ask(`${tmpfs('tmp/stick')}; echo hello > tmp/stick/f; cat mfs/1/tmp/stick/f`)).toBe('hello');

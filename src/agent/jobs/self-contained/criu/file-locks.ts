@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { unlessGone } from '../../../../base/errors.ts';
 import { parseMounts } from '../../../mfs/shown-mounts.ts';
-import { rootAddressIn } from '../locks/private-network.ts';
+import { rootAddressIn } from '../locks/root-addresses.ts';
 
 export interface FileLock {
   /** FLOCK, POSIX, OFDLCK or LEASE. */

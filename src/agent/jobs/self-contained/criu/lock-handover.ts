@@ -2,7 +2,7 @@
 
 import { FarmError } from '../../../../base/errors.ts';
 import type { LockHandover } from '../../../messages/locks.ts';
-import { randomRootAddress } from '../locks/private-network.ts';
+import { randomRootAddress } from '../locks/root-addresses.ts';
 import type { HeldLock } from './file-locks.ts';
 
 /** Asks the home node to grant the job's locks to its next copy. */

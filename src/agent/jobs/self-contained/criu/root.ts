@@ -9,7 +9,7 @@ import { mountError, unmount } from '../../../mfs/loopback-mount.ts';
 import { nodeNumber } from '../../../mfs/node-relay.ts';
 import { parseMounts } from '../../../mfs/shown-mounts.ts';
 import type { RootOf } from '../job/types.ts';
-import { rootAddressIn, sharedAddress } from '../locks/private-network.ts';
+import { rootAddressIn, sharedAddress } from '../locks/root-addresses.ts';
 import type { RootsServer } from '../locks/roots-server.ts';
 
 /** Mount points are named `HOME` (node number), or `HOME-ADDRESS` if dedicated to one job. */

@@ -1,31 +1,17 @@
-// The network namespace for job root mounts, and the agent's sockets in it. The kernel finds an NFS server's lock
+// A network namespace for mounts of the agent's exports, and its sockets there. The kernel finds an NFS server's lock
 // manager through port 111, which rpcbind occupies in the host namespace. See network_namespaces(7).
 
 import { spawn } from 'node:child_process';
-import { randomInt } from 'node:crypto';
 import { Socket as Datagrams } from 'node:dgram';
 import { once } from 'node:events';
 import { existsSync, statfsSync, writeFileSync } from 'node:fs';
 import { Server, type Socket } from 'node:net';
-import { type Ipv4, ipv4, ipv4FromNumber, ipv4Number } from '../../../../base/addresses.ts';
-import { FarmError } from '../../../../base/errors.ts';
-import { perlProgram } from '../../../../base/perl/perl.ts';
-import { run } from '../../../../base/processes.ts';
-import { portmapPort } from '../../../../protocols/rpc/portmap/mappings.ts';
-import rootMount from './job-root-mount.pl' with { type: 'text' };
-import rootSockets from './job-root-sockets.pl' with { type: 'text' };
-
-/** Server address of the root mounts shared by a home node's jobs. All of 127.128.0.0/9 reaches the agent. */
-export const sharedAddress = ipv4('127.128.0.1');
-
-export function randomRootAddress(): Ipv4 {
-  return ipv4FromNumber(ipv4Number(sharedAddress) + randomInt(1, 2 ** 23 - 2));
-}
-
-/** Extracts the address from NFS mount options if the mount is a job root with forwarded locks. */
-export function rootAddressIn(options: string): string | undefined {
-  return /(?:^|,)addr=(127\.(?:12[89]|1[3-9]\d|2\d\d)\.\d+\.\d+)/.exec(options)?.[1];
-}
+import { FarmError } from '../../../base/errors.ts';
+import { perlProgram } from '../../../base/perl/perl.ts';
+import { run } from '../../../base/processes.ts';
+import { portmapPort } from '../../../protocols/rpc/portmap/mappings.ts';
+import mountProgram from './mount.pl' with { type: 'text' };
+import socketsProgram from './sockets.pl' with { type: 'text' };
 
 /** See statfs(2). */
 const nsfsMagic = 0x6e73_6673;
@@ -51,7 +37,7 @@ export async function openSockets(
 ): Promise<Sockets> {
   const exists = hasNetwork(network);
   if (!exists) writeFileSync(network, '');
-  const args = [`--net=${network}`, 'perl', '-e', perlProgram(rootSockets), '--', String(portmapPort)];
+  const args = [`--net=${network}`, 'perl', '-e', perlProgram(socketsProgram), '--', String(portmapPort)];
   const child = spawn(exists ? 'nsenter' : 'unshare', args, {
     stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
     timeout: timeoutMs,
@@ -71,15 +57,15 @@ export async function openSockets(
   if (child.killed) {
     throw new FarmError(
       'root.network',
-      `the network namespace for job roots was not ready within ${timeoutMs / 1000} s`,
+      `the network namespace for the agent's mounts was not ready within ${timeoutMs / 1000} s`,
       'the node may be overloaded, so try again',
     );
   }
   const reason = stderr.trim() || `its helper ended with ${child.exitCode ?? child.signalCode}`;
   throw new FarmError(
     'root.network',
-    `the network namespace for job roots cannot be created: ${reason}`,
-    'it needs root, and a kernel with network namespaces',
+    `the network namespace for the agent's mounts cannot be created: ${reason}`,
+    'it needs root, Perl, and a kernel with network namespaces',
   );
 }
 
@@ -94,7 +80,7 @@ export async function mountIn(
   const all = `${options},addr=${address},port=${portmapPort},mountport=${portmapPort}`;
   await run(
     'nsenter',
-    [`--net=${network}`, 'perl', '-e', perlProgram(rootMount), '--', at, `${address}:${path}`, all],
+    [`--net=${network}`, 'perl', '-e', perlProgram(mountProgram), '--', at, `${address}:${path}`, all],
     {
       signal: AbortSignal.timeout(helperTimeoutMs),
     },

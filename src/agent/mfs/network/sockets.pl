@@ -1,4 +1,4 @@
-# Configures the network namespace in which job roots are mounted, and passes a TCP and a UDP socket to the agent.
+# Configures the network namespace in which /mfs or job roots are mounted, and passes a TCP and a UDP socket to the agent.
 # Argument: the TCP port. Descriptor 3 is a Node.js IPC channel; a Node.js child would take a second longer to start on
 # an old machine. Uses rtnetlink(7), because an image need not have ip(8).
 use Socket qw(INADDR_ANY pack_sockaddr_in);
