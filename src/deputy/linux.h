@@ -7,6 +7,9 @@
 // The kernel's codes for repeating an interrupted call: include/linux/errno.h.
 enum { ERESTARTSYS = 512, ERESTARTNOINTR = 513, ERESTARTNOHAND = 514, ERESTART_RESTARTBLOCK = 516 };
 
+// PR_GET_DUMPABLE(2const).
+#define DUMPABLE_BY_USER 1
+
 // userfaultfd(2), Linux 6.7.
 #ifndef UFFD_FEATURE_WP_ASYNC
 #define UFFD_FEATURE_WP_UNPOPULATED (1 << 13)

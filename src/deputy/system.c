@@ -77,14 +77,15 @@ long proc_field(pid_t pid, const char *file, const char *field) {
   return found == NULL ? 0 : strtol(found + strlen(field), NULL, 0);
 }
 
-// Replaces the file `status`. A full /run must not end a program, so an error is only printed.
-void write_status(const char *format, ...) {
-  FILE *file = fopen("status.new", "we");
+// Replaces a file for the agent. A full /run must not end a program, so an error is only printed.
+void write_state(const char *name, const char *format, ...) {
+  FILE *file = fopen("state.new", "we");
   if (file != NULL) {
     va_list arguments;
     va_start(arguments, format);
     vfprintf(file, format, arguments);
     va_end(arguments);
   }
-  if (file == NULL || fclose(file) != 0 || rename("status.new", "status") != 0) perror("farm-deputy: status");
+  if (file == NULL || fclose(file) != 0 || rename("state.new", name) != 0)
+    fprintf(stderr, "farm-deputy: %s: %s\n", name, strerror(errno));
 }

@@ -54,4 +54,4 @@ void close_if_open(int *descriptor);
 int open_proc(pid_t pid, const char *name, int flags);
 char *read_proc(pid_t pid, const char *name);
 long proc_field(pid_t pid, const char *file, const char *field);
-void write_status(const char *format, ...) __attribute__((format(printf, 1, 2)));
+void write_state(const char *name, const char *format, ...) __attribute__((format(printf, 2, 3)));

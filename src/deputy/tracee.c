@@ -151,13 +151,18 @@ void enter_call(const Thread *thread, long number, const uint64_t arguments[6]) 
   if (stop.kind != STOP_ENTRY) fail("signal %d in system call %ld", stop.signal, number);
 }
 
+// Lets a thread make the call that it has entered, and returns the raw result.
+long make_entered_call(const Thread *thread) {
+  do trace(thread, PTRACE_SYSCALL, 0, 0);
+  while (wait_for_stop(thread).kind != STOP_EXIT);
+  return get_registers(thread).rax;
+}
+
 // Makes a call in a stopped thread and returns its raw result. The caller restores the registers. The call must not
 // block, or touch a page that has to be fetched.
 long inject_call(const Thread *thread, long number, const uint64_t arguments[6]) {
   enter_call(thread, number, arguments);
-  do trace(thread, PTRACE_SYSCALL, 0, 0);
-  while (wait_for_stop(thread).kind != STOP_EXIT);
-  return get_registers(thread).rax;
+  return make_entered_call(thread);
 }
 
 long check_call(long result, const char *what) {

@@ -17,7 +17,7 @@
 typedef struct {
   Registers registers;
   int64_t thread_cpu_ns, process_cpu_ns; // CPU time of the copy; only set for calls that read a CPU clock
-  int64_t peak_kb;                       // the copy's largest resident size; only set for getrusage(2)
+  int64_t peak_kb;                       // the copy's largest resident size; only set for getrusage(2) and the return
   int64_t blocked_ns;                    // time that the call took at home
   uint64_t data_bytes;                   // what the call may transfer
   uint64_t robust_list, tid_address;     // what the kernel reads and clears when the thread exits, or 0
@@ -100,6 +100,7 @@ Stop wait_for_stop(const Thread *thread);
 Thread *next_stop(Stop *stop, bool asks_kernel);
 void aim_at_call(const Thread *thread, long number, const uint64_t arguments[6]);
 void enter_call(const Thread *thread, long number, const uint64_t arguments[6]);
+long make_entered_call(const Thread *thread);
 long inject_call(const Thread *thread, long number, const uint64_t arguments[6]);
 long check_call(long result, const char *what);
 int take_descriptor(int number);

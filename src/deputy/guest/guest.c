@@ -37,10 +37,11 @@ static int port;
 static const char *home_address = "";
 
 static void report(void) {
-  write_status("{\"port\":%d,\"pid\":%d,\"cpuMs\":%lld,\"overheadMs\":%lld,\"memory\":%lu,"
-               "\"dataNode\":%d,\"dataBytes\":%lu,\"dataMs\":%lld,\"linkBytes\":%lu}\n",
-               port, process_id, guest.progress.cpu_ns / MILLISECOND, guest.progress.overhead_ns / MILLISECOND,
-               guest.progress.memory, guest.data_node, guest.data_bytes, guest.data_ns / MILLISECOND, link_bytes);
+  write_state("status",
+              "{\"port\":%d,\"pid\":%d,\"cpuMs\":%lld,\"overheadMs\":%lld,\"memory\":%lu,"
+              "\"dataNode\":%d,\"dataBytes\":%lu,\"dataMs\":%lld,\"linkBytes\":%lu}\n",
+              port, process_id, guest.progress.cpu_ns / MILLISECOND, guest.progress.overhead_ns / MILLISECOND,
+              guest.progress.memory, guest.data_node, guest.data_bytes, guest.data_ns / MILLISECOND, link_bytes);
 }
 
 static void send_progress(void) {
@@ -235,6 +236,7 @@ static void send_home(void) {
     return send_context(MSG_TRIP, exiting, TRIP_EXIT);
   }
   report_break(threads, false);
+  threads->context.peak_kb = proc_field(process_id, "status", "\nVmHWM:");
   if (!try_checkpoint()) return_memory();
   EACH_THREAD(thread) {
     thread->context.thread_cpu_ns = thread_cpu_ns(thread);

@@ -1,13 +1,13 @@
 // In a sealed farm, keeps the other node from getting more than one user's rights. It can make the original execute any
 // system call. The checks are made here, on the frozen process, which may have changed since the agent saw it.
 #include "confine.h"
+#include "../linux.h"
 
 #include <linux/capability.h>
 #include <sys/prctl.h>
 
 // pam_systemd gives this one to ordinary sessions.
 #define HARMLESS_CAPABILITIES (1ULL << CAP_WAKE_ALARM)
-#define DUMPABLE_BY_USER 1
 
 const char *status_field(const Thread *thread, const char *name) {
   const char *found = strstr(read_proc(thread->tid, "status"), name);

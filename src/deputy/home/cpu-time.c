@@ -14,10 +14,13 @@
 #define CLOCK_TICK (SECOND / 100)
 // A reading of a CPU clock is early until a stay has used this much.
 #define EARLY_CPU_TIME (100 * MILLISECOND)
+// The copy's peak memory may exceed the program's by this much, for the pages of its tracer.
+#define PEAK_TOLERANCE_KB (16 * 1024)
 
 int64_t away_ns;
-bool has_seen_away_time;
-static int64_t peak_kb;
+bool is_correcting_usage;
+static bool has_seen_user_time; // from times(2) or getrusage(2), corrected
+static int64_t peak_kb;         // the least that getrusage(2) reports
 
 static const int timer_kinds[] = {ITIMER_VIRTUAL, ITIMER_PROF};
 static struct itimerval timers[COUNT(timer_kinds)];
@@ -36,7 +39,7 @@ void note_usage(Thread *thread) {
   Thread *owner = owner_of_clock(thread, &context->registers);
   if (owner != NULL) owner->stay_ns = MAX(owner->stay_ns, context->thread_cpu_ns);
   stay.cpu_ns = MAX(stay.cpu_ns, context->process_cpu_ns);
-  peak_kb = MAX(peak_kb, context->peak_kb);
+  stay.peak_kb = MAX(stay.peak_kb, context->peak_kb);
 }
 
 // Takes times(result), getrusage(who, result) or clock_gettime(clock, result).
@@ -51,12 +54,11 @@ static bool reads_own_cpu_time(Thread *thread, const Registers *call) {
   return PID_OF_CLOCK(clock) == 0 || PID_OF_CLOCK(clock) == process_id;
 }
 
-// Ends a trial if the call of this trip is an early reading. A program that has once seen its time away must be traced
-// for life, or its clock would go back. So this one gets the time of the original alone.
+// Ends a trial if the call of this trip is an early reading. A loop that asks its clock at each step would make a trip
+// for each, and be traced at home afterwards.
 void notice_early_reading(Thread *thread) {
-  if (!stay.request.is_trial || has_seen_away_time || stay.cpu_ns >= EARLY_CPU_TIME) return;
+  if (!stay.request.is_trial || is_correcting_usage || stay.cpu_ns >= EARLY_CPU_TIME) return;
   if (!reads_own_cpu_time(thread, &thread->context.registers)) return;
-  stay.hides_cpu_time = true;
   recall_with_code(REASON_CPU_CLOCK, "it read its CPU clock");
 }
 
@@ -71,7 +73,7 @@ static void add_to_time(int64_t time[2], int64_t unit_ns, int64_t ns) {
 // another thread has given the result's page back meanwhile, so that the call must be repeated.
 bool add_away_time(Thread *thread, const Registers *call) {
   enum { MAXRSS = offsetof(struct rusage, ru_maxrss) / sizeof(int64_t) };
-  if (stay.hides_cpu_time || !reads_own_cpu_time(thread, call) || (long)call->rax < 0) return true;
+  if (!reads_own_cpu_time(thread, call) || (long)call->rax < 0) return true;
   const Thread *owner = owner_of_clock(thread, call);
   long number = call->orig_rax;
   uint64_t address = result_address(call);
@@ -80,9 +82,11 @@ bool add_away_time(Thread *thread, const Registers *call) {
   if (read_memory(address, result, size) != size) return false;
   if (number == SYS_times) result[0] += ns / CLOCK_TICK;
   else add_to_time(result, number == SYS_getrusage ? 1000 : 1, ns);
+  if (number == SYS_getrusage) peak_kb = MAX(peak_kb, stay.peak_kb);
   result[MAXRSS] = MAX(result[MAXRSS], peak_kb);
   write_memory(address, result, size);
-  has_seen_away_time = true;
+  is_correcting_usage = true;
+  has_seen_user_time |= number != SYS_clock_gettime;
   return true;
 }
 
@@ -97,6 +101,19 @@ void read_cpu_timers(uint64_t scratch) {
     read_memory(scratch, &timers[index], sizeof timers[index]);
   }
 }
+
+// Needs a recent `read_cpu_timers`.
+bool has_cpu_timer(void) {
+  for (size_t index = 0; index < COUNT(timers); index++)
+    if (remaining_ns(index) > 0) return true;
+  return strstr(read_proc(process_id, "timers"), "ClockID: -") != NULL;
+}
+
+static int64_t home_peak_kb(void) { return proc_field(process_id, "status", "\nVmHWM:"); }
+
+// Returns true if the kernel's figures would not do even after a repayment. It only estimates the user's part of the
+// CPU time, which could thus go back, and it does not know how large the program has been away.
+bool needs_lasting_correction(void) { return has_seen_user_time || peak_kb > home_peak_kb(); }
 
 bool is_cpu_timer_due(int64_t used_ns) {
   for (size_t index = 0; index < COUNT(timers); index++)
@@ -121,6 +138,9 @@ void account_stay(void) {
   advance_cpu_timers();
   away_ns += stay.cpu_ns;
   stay.cpu_ns = 0;
+  if (stay.has_left && stay.peak_kb > home_peak_kb() + PEAK_TOLERANCE_KB) peak_kb = MAX(peak_kb, stay.peak_kb);
+  stay.peak_kb = 0;
+  is_correcting_usage |= stay.has_left;
   EACH_THREAD(thread) {
     thread->away_ns += thread->stay_ns;
     thread->stay_ns = 0;

@@ -16,6 +16,7 @@
 #include "memory/pages.h"
 #include "memory/shelf.h"
 #include "memory/spare-memory.h"
+#include "memory/userfault.h"
 #include "memory/vacate.h"
 #include "recall.h"
 #include "replies.h"

@@ -1,6 +1,5 @@
-// Takes control of a process that runs at home, and gives it back. Usually the tracer then exits, which detaches it.
-// It follows the process at home only to keep its CPU clock right, or to complete a transfer or a timed wait that it
-// has interrupted.
+// Takes control of a process that runs at home, and gives it back. The tracer follows it there to keep its CPU clock
+// right, or to complete a transfer or a timed wait that it has interrupted. Otherwise it exits, which detaches it.
 #include "freeze.h"
 #include "../registers.h"
 #include "cpu-time.h"
@@ -33,8 +32,10 @@ bool must_stay_attached(void) {
   EACH_THREAD(thread) {
     if (thread->is_transferring) return true;
   }
-  return has_seen_away_time || (thread_count == 1 && threads->wait.deadline != 0);
+  return is_correcting_usage || (thread_count == 1 && threads->wait.deadline != 0);
 }
+
+bool is_attached(void) { return !is_detached; }
 
 static bool is_own_thread(pid_t tid) { return syscall(SYS_tgkill, process_id, tid, 0) == 0; }
 
@@ -65,7 +66,7 @@ static void follow_entry(Thread *thread, const Registers *call) {
   int operation = call_argument(call, 0), flags = operation; // prctl(operation), clone(flags)
   wants_other_tracer |=
       (number == SYS_prctl && operation == PR_SET_PTRACER) || (number == SYS_clone && (flags & CLONE_UNTRACED));
-  if (has_seen_away_time) shield_call(thread, call);
+  if (is_correcting_usage) shield_call(thread, call);
   note_call(thread);
 }
 
@@ -81,7 +82,7 @@ static void follow_exit(Thread *thread, const Registers *call) {
   if (has_stale_shield(thread)) undo_interruption(thread, *call);
   else follow_wait(thread, call);
   unblock_signals(thread);
-  if (!has_seen_away_time) return;
+  if (!is_correcting_usage) return;
   add_away_time(thread, call);
   if (call->orig_rax != SYS_rt_sigaction) return;
   read_dispositions();
@@ -232,7 +233,7 @@ void follow(void) {
     if (is_detached || !handle_event(WNOHANG, false)) return;
     if (!wants_other_tracer) continue;
     detach();
-    wants_other_tracer = has_seen_away_time = false;
+    wants_other_tracer = is_correcting_usage = false;
   }
   raise(SIGCHLD);
 }

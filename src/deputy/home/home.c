@@ -19,9 +19,11 @@
 #include "memory/pages.h"
 #include "memory/shared-files.h"
 #include "memory/spare-memory.h"
+#include "memory/userfault.h"
 #include "memory/vacate.h"
 #include "park.h"
 #include "recall.h"
+#include "repay.h"
 #include "replies.h"
 #include "scratch.h"
 #include "signals.h"
@@ -131,6 +133,7 @@ static void handle_message(const Message *message) {
     Thread *thread = thread_of(message);
     receive_context(thread, message);
     thread->stay_ns = MAX(thread->stay_ns, thread->context.thread_cpu_ns);
+    stay.peak_kb = MAX(stay.peak_kb, thread->context.peak_kb);
     break;
   }
   case MSG_PAGES:
@@ -260,7 +263,7 @@ static void stay_away(void) {
 
 // Runs one stay, from the request until the program runs at home again.
 static void run_stay(Request request, uint64_t start_ticks) {
-  away_ns = MAX(away_ns, request.away_ms * MILLISECOND);
+  away_ns = MAX(away_ns, request.away_ms * MILLISECOND - repaid_ns());
   stay = (Stay){.request = request,
                 .requested_at = clock_ns(CLOCK_MONOTONIC),
                 .reason_code = "",
@@ -269,7 +272,7 @@ static void run_stay(Request request, uint64_t start_ticks) {
     depart(start_ticks, sealed_user);
     stay.has_left = true;
   } else {
-    if (has_ended) give_up();
+    if (has_ended || holds_userfault_device) give_up();
     strcpy(stay.reason, failure);
   }
   if (setjmp(on_failure) != 0) give_up();
@@ -283,6 +286,7 @@ static void run_stay(Request request, uint64_t start_ticks) {
   forget_exited_threads();
   stay.progress.cpu_ns = stay.cpu_ns;
   account_stay();
+  if (stay.has_left) repay_at_return();
   release();
   link_close();
   if (stay.frozen_at != 0 && !stay.is_node_lost) stay.frozen_ns += clock_ns(CLOCK_MONOTONIC) - stay.frozen_at;
@@ -297,6 +301,18 @@ static int64_t tend_waits(void) {
     due = MIN(due, deadline);
   }
   return due - now;
+}
+
+// Lets a process that is followed at home repay its time away. Returns false if it has ended.
+static bool pause_to_repay(void) {
+  if (setjmp(on_failure) == 0) {
+    freeze();
+    repay();
+  }
+  if (has_ended) return false;
+  if (setjmp(on_failure) != 0) return false;
+  release();
+  return true;
 }
 
 // `user`: in a sealed farm, the only uid whose rights the other node may get. Otherwise it is ANY_USER.
@@ -314,6 +330,10 @@ int run_home(pid_t pid, uint64_t start_ticks, long user) {
       if (setjmp(on_failure) != 0) return 0; // the program has ended at home
     }
     if (must_stay_attached()) follow();
+    if (is_attached() && is_repayment_due()) {
+      if (!pause_to_repay()) return 0;
+      if (setjmp(on_failure) != 0) return 0;
+    }
     if (!must_stay_attached()) return 0;
   }
 }

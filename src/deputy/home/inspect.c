@@ -93,16 +93,22 @@ const char *why_descriptors_stay(void) {
   return reason;
 }
 
+// Returns why no system call can be injected into a frozen thread, or NULL.
+const char *why_thread_takes_no_calls(const Thread *thread) {
+  if (thread->context.registers.cs != USER_CODE_SEGMENT) return "it is a 32-bit program";
+  return proc_field(thread->tid, "status", "\nSeccomp:") != 0 ? "it has a seccomp filter" : NULL;
+}
+
 static void check_thread(const Thread *thread) {
   const Registers *registers = &thread->context.registers;
   uint64_t critical_section = 0;
-  if (registers->cs != USER_CODE_SEGMENT) fail("it is a 32-bit program");
-  if (proc_field(thread->tid, "status", "\nSeccomp:") != 0) fail("it has a seccomp filter");
+  const char *reason = why_thread_takes_no_calls(thread);
+  if (reason != NULL) fail("%s", reason);
   if (is_short_transfer(*registers)) fail("it is in the middle of a large read or write");
   if (thread->rseq.rseq_abi_pointer != 0)
     read_memory(thread->rseq.rseq_abi_pointer + offsetof(struct rseq, rseq_cs), &critical_section, 8);
   // The rest of the function is executed step by step, which would miss a correction of the CPU clock.
-  if (has_seen_away_time && region_at(registers->rip) == region_at(gadget)) fail("it is just reading a clock");
+  if (is_correcting_usage && region_at(registers->rip) == region_at(gadget)) fail("it is just reading a clock");
   if (critical_section != 0) fail("it uses restartable sequences");
   // The kernel does not tell which call it is resuming. A private futex would wait at home for a wake-up on the copy.
   uint64_t operation = call_argument(registers, FUTEX_OPERATION) & ~FUTEX_CLOCK_REALTIME;

@@ -10,6 +10,7 @@ bool can_change_mapped_file(int descriptor);
 const char *notice_descriptor(int descriptor);
 bool reads_own_memory_figures(const Registers *call);
 const char *why_descriptors_stay(void);
+const char *why_thread_takes_no_calls(const Thread *thread);
 void check_movable(void);
 bool has_memory_limit(void);
 long spare_mappings(void);

@@ -21,7 +21,6 @@ typedef struct {
   char reason[sizeof failure]; // why the process has come home, or has stayed
   const char *reason_code;     // names a reason on which the agent acts, or is empty
   bool is_memory_restricted;   // it has locked memory, or a limit that the shelf counts towards
-  bool hides_cpu_time;         // from the program's clocks, because it has read one early in a trial
 
   bool is_protected;
   bool needs_consent;   // only its protection keeps the process at home
@@ -32,6 +31,7 @@ typedef struct {
 
   Progress progress;        // the guest's latest report
   int64_t cpu_ns;           // of the copy, until it is added to `away_ns`
+  int64_t peak_kb;          // the copy's largest resident size
   int64_t fetch_ns;         // time in which trips waited for pages
   int64_t requested_cpu_ns; // `home_cpu_ns` at the request
   int64_t departure_cpu_ns; // its growth until the process left

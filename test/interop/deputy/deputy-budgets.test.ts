@@ -207,6 +207,7 @@ describe('response', () => {
 
   test('and so it does in a process that is traced at home for its CPU clock', async () => {
     const { mover, child, finish } = await startC('threads', 'signals');
+    mover.awayMs = 60_000;
     await mover.leave(unasked);
     child.stdin.write('\n');
     await mover.until(({ isFollowed }) => isFollowed);

@@ -41,6 +41,7 @@ test('a process dumps core at home, where it has its memory', async () => {
 
 test('a tracer that follows a process at home lets go of it for a while', async () => {
   const { mover, finish, pid } = await startPython('scenes', 'clocks');
+  mover.awayMs = 60_000;
   const tracer = () => Number(/TracerPid:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]);
   await mover.leave();
   await mover.until(({ trips }) => trips > 10);

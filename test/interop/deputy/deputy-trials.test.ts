@@ -1,4 +1,4 @@
-// A stay that nobody has asked for must leave no trace: no tracer for a CPU clock, and no lock on another node.
+// A stay that nobody has asked for must leave no trace: no tracer for an early reading of a CPU clock, and no lock on another node.
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { setPriority } from 'node:os';

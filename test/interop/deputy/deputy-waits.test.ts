@@ -128,6 +128,7 @@ test.each(['away', 'at home'])('a handler ends a wait that has moved, %s', async
 
 test('a signal ends a timed wait of a traced process, whichever thread runs the handler', async () => {
   const { mover, begin, child, pid, isInEpoll } = await startWait('alarms', 5);
+  mover.awayMs = 60_000;
   begin();
   await once(child.stdout, 'data');
   await mover.leave();

@@ -89,8 +89,25 @@ test('a signal that is pending at a departure is handled before the program goes
   expect(await finish()).toEqual(right);
 });
 
+test("a departure gives the program's user no descriptor of userfaultfd", async () => {
+  const { mover, finish } = await startC('own-descriptors');
+  for (let round = 0; round < 5; round++) {
+    expect(await mover.leave()).toMatchObject({ phase: 'away' });
+    await mover.recall();
+  }
+  expect(await finish()).toEqual(right);
+});
+
+test('a process stays that shares its descriptors with another', async () => {
+  const { mover, finish } = await startC('own-descriptors', 'shared');
+  const reason = 'it shares its memory or its descriptors with another process';
+  expect(await mover.leave()).toMatchObject({ hasLeft: false, reason });
+  expect(await finish()).toEqual(right);
+});
+
 test('threads exit away, and so does a process with shared memory', async () => {
   const { mover, finish, child, pid } = await startC('exits', 'join');
+  mover.awayMs = 60_000;
   async function joinHalf(): Promise<number> {
     expect(await mover.leave()).toMatchObject({ phase: 'away' });
     child.stdin.write('\n');

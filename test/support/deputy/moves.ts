@@ -12,6 +12,7 @@ import {
   protectionNumbers,
   readDeputyStatus,
   readGuestStatus,
+  readRepaidMs,
   readState,
   type Terms,
   writeRequest,
@@ -50,8 +51,9 @@ export class Mover {
   hasBaselineCode = false;
   /** AddressSanitizer's options. LeakSanitizer needs ptrace for itself. */
   readonly sanitizerOptions = ['detect_leaks=0'];
+  /** The CPU time of earlier stays. With much of it, the process is followed at home for life. */
+  awayMs = 0;
   private attempt = 0;
-  private awayMs = 0;
   private readonly program: string;
   private readonly directory: string;
   private readonly guestDirectory: string;
@@ -155,6 +157,10 @@ export class Mover {
     const before = read();
     while (read() === before && this.guest?.exitCode === null) await delay(5);
     return read();
+  }
+
+  repaidMs(): number {
+    return readRepaidMs(this.directory);
   }
 
   reasonCode(): string {

@@ -61,6 +61,7 @@ import {
   type Protection,
   protectionNumbers,
   readDeputyStatus,
+  readRepaidMs,
   readState,
   type Terms,
   writeRequest,
@@ -281,7 +282,9 @@ export class AdoptedProcess {
 
   /** Returns its CPU time on all nodes. */
   usedMs({ ticks }: ProcessInfo): number {
-    return ticks * tickMs + this.record.awayMs + (this.stay.status?.cpuMs ?? 0);
+    const { awayMs } = this.record;
+    const uncountedMs = awayMs === 0 ? 0 : Math.max(0, awayMs - readRepaidMs(this.directory));
+    return ticks * tickMs + uncountedMs + (this.stay.status?.cpuMs ?? 0);
   }
 
   blockersOf(process: ProcessInfo): readonly MigrationBlocker[] {

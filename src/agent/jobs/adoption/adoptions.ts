@@ -404,7 +404,7 @@ export class Adoptions {
       ? `by its last stay, trips home would make it take ${Math.round(100 * one.tripRatio())} % longer on another node`
       : undefined;
     const traced = one.isFollowed
-      ? 'it is traced, which slows its system calls: for life if it has read its CPU clock away, else until a call ends'
+      ? 'it is traced, to add its time away to its CPU clocks or to end a call; that slows its system calls, and keeps debuggers out'
       : undefined;
     const unfit = [...one.unfitNodes()].slice(0, maxUnfitNotes).map(([id, why]) => `it avoids node ${id}: ${why}`);
     const hint = hold?.isUnsuited || isSlowAway || one.needsConsent || threads ? otherWaysHint : undefined;

@@ -135,6 +135,11 @@ export const readDeputyStatus = objectParser(() => ({
 }));
 export type DeputyStatus = ReturnType<typeof readDeputyStatus>;
 
+/** Returns the time away that a process has used again at home, where Linux counts it too: deputy/home/repay.h. */
+export function readRepaidMs(directory: string): number {
+  return Number(readTextOrEmpty(join(directory, 'repaid')));
+}
+
 export const readGuestRecord = objectParser(() => ({
   /** The name of its directory. */
   name: text,

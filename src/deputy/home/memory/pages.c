@@ -18,46 +18,6 @@ static int64_t fetching_since;
 static int trips_since_fetch;
 static Range command_line;
 
-// Hands /dev/userfaultfd to the process over `sockets`, and returns its number there, or -1. Only that device gives
-// an unprivileged process a userfaultfd that also reports faults inside system calls.
-static int pass_device(const int sockets[2], uint64_t scratch) {
-  struct {
-    struct cmsghdr header;
-    int descriptor;
-  } rights = {{CMSG_LEN(sizeof(int)), SOL_SOCKET, SCM_RIGHTS}, open("/dev/userfaultfd", O_RDWR | O_CLOEXEC)};
-  struct msghdr message = {.msg_control = &rights, .msg_controllen = sizeof rights};
-  int socket = take_descriptor(sockets[0]);
-  bool is_sent = sendmsg(socket, &message, 0) == 0;
-  close_if_open(&socket);
-  close_if_open(&rights.descriptor);
-  message.msg_control = (void *)(scratch + sizeof message);
-  write_memory(scratch, &message, sizeof message);
-  if (!is_sent || INJECT(threads, recvmsg, sockets[1], scratch, MSG_DONTWAIT) < 0) return -1;
-  read_memory(scratch + sizeof message, &rights, sizeof rights);
-  return rights.header.cmsg_type == SCM_RIGHTS ? rights.descriptor : -1;
-}
-
-static int create_userfault(int device) {
-  int theirs = INJECT(threads, ioctl, device, USERFAULTFD_IOC_NEW, O_CLOEXEC | O_NONBLOCK);
-  if (theirs < 0) return -1;
-  int ours = take_descriptor(theirs);
-  INJECT(threads, close, theirs);
-  return ours;
-}
-
-// Leaves the process with the descriptors that it had, also on failure.
-void obtain_userfault(uint64_t scratch) {
-  int sockets[2];
-  if (INJECT(threads, socketpair, AF_UNIX, SOCK_DGRAM, 0, scratch) < 0) return;
-  read_memory(scratch, sockets, sizeof sockets);
-  int device = pass_device(sockets, scratch);
-  INJECT(threads, close, sockets[0]);
-  INJECT(threads, close, sockets[1]);
-  if (device < 0) return;
-  userfault = create_userfault(device);
-  INJECT(threads, close, device);
-}
-
 // The command line stays lent, for ps(1).
 void keep_lent(Range range) { command_line = range; }
 

@@ -10,7 +10,6 @@
 // Pages that have been copied elsewhere are dropped in batches of this size.
 #define DROP_BYTES (4 * MEGABYTE)
 
-void obtain_userfault(uint64_t scratch);
 void keep_lent(Range range);
 void drop_pages(const Thread *thread, uint64_t start, uint64_t size);
 void serve_faults(void);

@@ -27,7 +27,7 @@ export function describeStay(stay: StayFacts): readonly string[] {
       : []),
     `it has computed for ${workMs} ms on that node and made ${trips} ${trips === 1 ? 'trip' : 'trips'} home for system calls; being away has cost it ${Math.max(lostMs, overheadMs)} ms`,
     ...(homeCpuMs === undefined ? [] : [`sending and serving it has cost its home ${homeCpuMs} ms of CPU time`]),
-    `to attach a debugger, first run: echo 1 > /hpc/jobs/${stay.pid}/lock; migrate ${stay.pid} home`,
+    'no debugger can attach to a process that has computed on another node; start one that needs it with nomig',
     stay.isProtected ? 'if that node fails, it goes on at home' : 'if that node fails, it is killed',
     `  ${describeConsent(stay)}`,
   ];
