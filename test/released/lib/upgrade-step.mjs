@@ -3,10 +3,14 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** Returns true if the command that printed `complaint` has asked for the step, and must be repeated. */
-export function tookUpgradeStep(directory, complaint) {
-  if (!complaint.includes('this farm has run unsealed')) return false;
+export function takeUpgradeStep(directory) {
   const path = join(directory, 'farm.yaml');
   writeFileSync(path, readFileSync(path, 'utf8').replace(/^name:/m, 'sealed: false\n$&'));
-  return true;
+}
+
+/** Returns true if the command that printed `complaint` has asked for the step, and must be repeated. */
+export function tookUpgradeStep(directory, complaint) {
+  const isAsked = complaint.includes('this farm has run unsealed');
+  if (isAsked) takeUpgradeStep(directory);
+  return isAsked;
 }

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { apiLines, keyLines } from '../../50022bf/lib/json-lines.mjs';
 import { ask, makeRoom, parsed, read, request, run, until } from '../../50022bf/lib/room.mjs';
 import { visit } from '../../interface/lib/commands.mjs';
+import { takeUpgradeStep } from '../../lib/upgrade-step.mjs';
 import { Farm, machines, nfs, on, server } from '../../lib/world.mjs';
 import { askTunnel, call, openTunnel, registerBootKey, reportUp, sha256, tunnelServer } from './pc.mjs';
 
@@ -169,6 +170,7 @@ async function lookAtSchool() {
     await lookAtBoots();
     said.templates = read('n1', ['/etc/values', '/etc/windows', '/etc/issue']);
     await lookAtPasswords();
+    takeUpgradeStep(farm.directory); // a teacher's new password for a pupil is an edit
     await lookAsTeacher();
     said.homes = homeFiles();
     await command('user undo-year --json');
