@@ -1,6 +1,6 @@
 // Runs one benchmark phase on a large private tree and prints its cost as JSON. run.mjs starts a process per phase.
 // Arguments: phase, directory, file count, files per directory, path to the farm command.
-import { existsSync, statSync } from 'node:fs';
+import { existsSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { ipv4 } from '../../src/base/addresses.ts';
@@ -111,7 +111,10 @@ const phases: Readonly<Record<string, () => Promise<Cost>>> = {
   backup: async () => {
     const { store, tree, top } = await open();
     const [first] = tree.entries(top, 0);
-    const backup = costOfProgram(command, '-C', farm, 'backup', '--to', join(directory, 'backups'));
+    const password = join(directory, 'password');
+    writeFileSync(password, 'benchmark');
+    const place = ['--to', join(directory, 'backups'), '--password-file', password];
+    const backup = costOfProgram(command, '-C', farm, 'backup', ...place);
     const { turn } = await costOf(async () => {
       store.hold();
       for (const { id } of tree.entries(first?.id ?? top, 0)) {

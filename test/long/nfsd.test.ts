@@ -116,8 +116,8 @@ async function expectWorkingHome(nfsVersion: string, diary: readonly string[]): 
   await n1.holding('diary', diary.at(-1) ?? '', async () => expect(await n1.isLocked('diary')).toBe(true));
   expect(await n1.isLocked('diary')).toBe(false);
   expect(await n1.asAnn('cat diary')).toBe(diary.join('\n'));
-  await server.ssh(`${farm} backup --to /srv/backup`);
-  const restic = 'restic --no-cache --no-lock -r /srv/backup -p /srv/lab/state/backup-password';
+  await server.ssh(`echo secret >/srv/password; ${farm} backup --to /srv/backup --password-file /srv/password`);
+  const restic = 'restic --no-cache --no-lock -r /srv/backup -p /srv/password';
   const stored = await server.ssh(`${restic} dump latest /shared/home/ann/diary --tag farm-files`);
   expect(stored).toBe(`${diary.join('\n')}\n`);
 }

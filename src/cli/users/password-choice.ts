@@ -38,7 +38,8 @@ export async function choosePassword(
   { password, makePassword: generate, dryRun }: PasswordOptions,
 ): Promise<ChosenPassword> {
   if (!password) return { secret: { kind: 'none' } };
-  if (generate !== true && dryRun !== true) return { secret: { kind: 'plain', text: await promptPassword(login) } };
+  if (generate !== true && dryRun !== true)
+    return { secret: { kind: 'plain', text: await promptPassword(login, passwordHint) } };
   const text = makePassword();
   return { secret: { kind: 'plain', text }, ...(dryRun !== true && { made: text }) };
 }
@@ -48,8 +49,8 @@ const passwordHint =
 
 const maxStdinBytes = 2 ** 20;
 
-/** Prompts twice on a terminal; otherwise reads the first line of stdin. */
-async function promptPassword(login: string): Promise<string> {
+/** Prompts on a terminal, twice for a new password; otherwise reads the first line of stdin. */
+export async function promptPassword(owner: string, hint: string, { isNew = true } = {}): Promise<string> {
   const terminal = process.stdin.isTTY === true;
   // readline disables terminal echo and echoes to its output stream instead, so discard that output.
   const nullOutput = new Writable({ write: (_chunk, _encoding, done) => done() });
@@ -60,23 +61,21 @@ async function promptPassword(login: string): Promise<string> {
   const count = ({ length }: Buffer): void => {
     receivedBytes += length;
     if (receivedBytes > maxStdinBytes)
-      process.stdin.destroy(
-        new FarmError('password.invalid', 'standard input is too long for a password', passwordHint),
-      );
+      process.stdin.destroy(new FarmError('password.invalid', 'standard input is too long for a password', hint));
   };
   process.stdin.on('data', count);
   const ask = async (question: string): Promise<string> => {
     if (terminal) process.stderr.write(question);
     const { done, value } = await lines.next();
     if (terminal) process.stderr.write('\n');
-    if (done === true) throw new FarmError('password.invalid', 'no password was given', passwordHint);
+    if (done === true) throw new FarmError('password.invalid', 'no password was given', hint);
     return value;
   };
   try {
-    const password = await ask(`Password for ${login}: `);
+    const password = await ask(`Password for ${owner}: `);
     const problem = passwordProblem(password);
-    if (problem !== undefined) throw new FarmError('password.invalid', problem, passwordHint);
-    if (terminal && (await ask('Once more: ')) !== password)
+    if (problem !== undefined) throw new FarmError('password.invalid', problem, hint);
+    if (terminal && isNew && (await ask('Once more: ')) !== password)
       throw new FarmError('password.invalid', 'the two passwords differ', 'try again; nothing was changed');
     return password;
   } finally {

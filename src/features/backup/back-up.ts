@@ -34,7 +34,7 @@ import { runOnServerOrLocally } from '../../roots/server-lock.ts';
 import { type DiskSurvey, isSameDirectory, surveyDisks } from './disks.ts';
 import { compareInventories, objectsBelow, readInventory, writeInventory } from './file-inventory.ts';
 import { type Frozen, freeze, thaw } from './frozen-paths.ts';
-import { recordBackup, recordLeftOut, usedRepositories } from './last-backup.ts';
+import { isNewPlace, recordBackup, recordLeftOut } from './last-backup.ts';
 import { targetsBelow } from './linked-parts.ts';
 import { Omissions, omissionMessage, tooLongReason } from './omissions.ts';
 import { parseReadError, type ReadError } from './read-errors.ts';
@@ -113,7 +113,7 @@ export async function backUp(options: BackupOptions): Promise<BackupReport> {
   if (holder !== undefined)
     throw new FarmError('backup.running', `${holder} is making a backup of this farm`, 'wait until it has finished');
   try {
-    const mayCreate = options.init || !usedRepositories(farm.directory).includes(repository.location);
+    const mayCreate = options.init || isNewPlace(farm.directory, repository.location);
     const earlier = await openOrInitRepository(repository, farm.name, mayCreate, signal);
     const links = linksOf(farm);
     const followed = links.filter(({ kind }) => kind === 'followed');

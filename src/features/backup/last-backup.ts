@@ -14,6 +14,7 @@ import type { Finding } from '../../doctor/finding.ts';
 import type { DoctorCheck } from '../../feature.ts';
 import { hasTimer } from '../../host/systemd/unit-install.ts';
 import { privateTrees } from '../../roots/private-directories.ts';
+import { choosePasswordHint, isPasswordKnown } from './password.ts';
 
 /** `time` is in milliseconds since the epoch. */
 const readLastBackup = objectParser(() => ({ id: text, time: integer, to: text }));
@@ -63,6 +64,11 @@ export function recordLeftOut(directory: string, messages: readonly string[]): v
   else writeNote(directory, leftOutFile(directory), `${messages.map(printable).join('\n')}\n`);
 }
 
+/** Returns false where the farm has made backups, whose absence then means a missing disk. */
+export function isNewPlace(directory: string, location: string): boolean {
+  return !usedRepositories(directory).includes(location);
+}
+
 export function usedRepositories(directory: string): readonly string[] {
   const places = existsSync(placesFile(directory)) ? readFileSync(placesFile(directory), 'utf8').split('\n') : [];
   const last = lastBackup(directory);
@@ -86,11 +92,17 @@ function readRecord(path: string): LastBackup | undefined {
 /** Returns the `farm doctor` findings for backups; none while the farm has no data to lose. */
 export function backupFindings(farm: BackedUpFarm, now: number, unitsDirectory?: string): readonly Finding[] {
   const { directory } = farm;
-  const findings = ageFindings(farm, now, unitsDirectory);
+  const findings = [...ageFindings(farm, now, unitsDirectory), ...passwordFindings(farm)];
   if (!existsSync(leftOutFile(directory))) return findings;
   const message =
     "the last backup left out some users' files, because their paths are too long or they are huge sparse files";
   return [...findings, { check, state: 'warn', message, hint: `see the list in ${leftOutFile(directory)}` }];
+}
+
+function passwordFindings(farm: BackedUpFarm): readonly Finding[] {
+  if (!existsSync(farm.backup.passwordFile) || isPasswordKnown(farm)) return [];
+  const message = 'the only password of the backups is in the farm, and would be lost with it';
+  return [{ check, state: 'warn', message, hint: choosePasswordHint }];
 }
 
 /** Returns the findings that need attention. An unreadable record is one of them, so the web UI stays usable. */

@@ -148,7 +148,7 @@ it('a farm without state, as git clones it, is told that it needs its key', () =
 
 it('a restore names what its backup left out, and a disk that would hide its files', { timeout: 240_000 }, () => {
   run(
-    'mkdir -p lab/shared/home/ann lab/shared/home/an; truncate -s 1T lab/shared/home/ann/giant; farm backup --to usb',
+    'mkdir -p lab/shared/home/ann lab/shared/home/an; truncate -s 1T lab/shared/home/ann/giant; echo secret >password; farm backup --to usb --password-file password',
   );
   const whole = run('farm restore --from usb --password-file lab/state/backup-password --to new', 'new/shared');
   expect(whole).toMatch(/left out:\s+shared.home.ann.giant.*new.shared, which would hide.*status 0$/s);

@@ -1,5 +1,6 @@
 // farm backup: creates and lists backups of a running farm.
 
+import { resolve } from 'node:path';
 import { Command } from 'commander';
 import { systemClock } from '../../../base/clock.ts';
 import { FarmError } from '../../../base/errors.ts';
@@ -9,9 +10,11 @@ import { farmDirectory } from '../../../cli/options.ts';
 import { openProgress } from '../../../cli/progress.ts';
 import { report } from '../../../cli/report.ts';
 import { sizeText, table } from '../../../cli/text.ts';
+import { promptPassword } from '../../../cli/users/password-choice.ts';
 import { loadFarm } from '../../../config/config.ts';
 import { type BackupReport, backUp } from '../back-up.ts';
-import { makePassword } from '../password.ts';
+import { isNewPlace } from '../last-backup.ts';
+import { choosePasswordHint, isPasswordKnown, preparePassword } from '../password.ts';
 import { prune } from '../prune.ts';
 import { backupsIn, repositoryOf, snapshots } from '../repository.ts';
 import { timeText } from '../restore.ts';
@@ -23,6 +26,7 @@ const toOption = [
 
 interface BackupOptions {
   readonly to?: string;
+  readonly passwordFile?: string;
   readonly init?: boolean;
   readonly forgetDisks?: boolean;
 }
@@ -38,13 +42,17 @@ export function backupCommand(): Command {
       'create an encrypted, incremental backup of images, shared files, state and private trees while nodes run',
     )
     .option(...toOption)
+    .option('--password-file <file>', 'set the password of the backups from this file, instead of being asked for it')
     .option('--init', 'reinitialize a location whose earlier backups are gone, e.g. a new disk')
     .option('--forget-disks', 'no longer expect disks that were mounted in the farm during earlier backups')
     .action(async (options: BackupOptions, command: Command) => makeBackup(farmDirectory(command), options))
     .addCommand(list);
 }
 
-async function makeBackup(directory: string, { to, init = false, forgetDisks = false }: BackupOptions): Promise<void> {
+async function makeBackup(
+  directory: string,
+  { to, passwordFile, init = false, forgetDisks = false }: BackupOptions,
+): Promise<void> {
   const farm = loadFarm(directory);
   const repository = repositoryOf(farm, to);
   const interrupts = openInterrupts(
@@ -53,11 +61,16 @@ async function makeBackup(directory: string, { to, init = false, forgetDisks = f
   const progress = openProgress(process.stdout);
   const { signal } = interrupts;
   try {
-    if (await makePassword(farm, repository, init, signal)) {
-      console.log(
-        `${farm.backup.passwordFile} has the password of the backups. Keep a copy of it elsewhere: nobody can read them without it.`,
-      );
-    }
+    const mayCreate = init || isNewPlace(farm.directory, repository.location);
+    const ask = process.stdin.isTTY === true ? askPassword : undefined;
+    await preparePassword({
+      farm,
+      repository,
+      mayCreate,
+      givenFile: passwordFile && resolve(passwordFile),
+      ask,
+      signal,
+    });
     const made = await backUp({
       farm,
       repository,
@@ -97,10 +110,21 @@ async function makeBackup(directory: string, { to, init = false, forgetDisks = f
         'run the backup as root; if you did, check the disk',
       );
     }
+    if (!isPasswordKnown(farm))
+      throw new FarmError(
+        'backup.password',
+        `the backup is stored, but its only password is in ${farm.backup.passwordFile}, and would be lost with the farm`,
+        choosePasswordHint,
+      );
   } finally {
     progress.close();
     interrupts.close();
   }
+}
+
+function askPassword(reason: string): Promise<string> {
+  console.error(reason);
+  return promptPassword('the backups', 'run it again, and type a password');
 }
 
 const maxShownPaths = 20;

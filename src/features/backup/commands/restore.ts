@@ -11,9 +11,11 @@ import { openInterrupts } from '../../../cli/interrupts.ts';
 import { farmDirectory } from '../../../cli/options.ts';
 import { openProgress } from '../../../cli/progress.ts';
 import { assertNotRunning } from '../../../cli/running-nodes.ts';
+import { promptPassword } from '../../../cli/users/password-choice.ts';
 import { loadFarm } from '../../../config/config.ts';
 import { hostLabelPattern } from '../../../config/farm.ts';
 import { chooseBackup } from '../choose.ts';
+import { withPasswordFile } from '../password.ts';
 import { locationOf, repositoryOf, resolveLocation } from '../repository.ts';
 import type { Repository } from '../restic.ts';
 import {
@@ -95,16 +97,18 @@ async function restore(path: string | undefined, options: RestoreOptions, comman
 }
 
 /** With `from`, no farm needs to exist on this machine. */
-async function restoreWhole(
-  { from, to, at, farm, passwordFile }: RestoreOptions,
-  command: RestoreCommand,
-): Promise<void> {
+async function restoreWhole(options: RestoreOptions, command: RestoreCommand): Promise<void> {
+  const { from, to, at, farm, passwordFile } = options;
   if (to === undefined)
     throw new FarmError(
       'usage',
       'the command does not say what to restore',
       'give a path, or --node NAME, or --to DIR for the whole farm',
     );
+  if (from !== undefined && !hasPassword(passwordFile) && process.stdin.isTTY === true) {
+    const password = await promptPassword('the backups', 'run it again, and type their password', { isNew: false });
+    return await withPasswordFile(password, (file) => restoreWhole({ ...options, passwordFile: file }, command));
+  }
   const here = from === undefined ? loadFarm(farmDirectory(command)) : undefined;
   const repository =
     here === undefined ? standaloneRepository(from ?? '', passwordFile) : repositoryOf(here, undefined, passwordFile);
@@ -158,22 +162,21 @@ async function runRestore(
 
 /** Returns the repository on a machine without the farm. */
 function standaloneRepository(from: string, passwordFile: string | undefined): Repository {
-  if (
-    passwordFile === undefined &&
-    process.env['RESTIC_PASSWORD'] === undefined &&
-    process.env['RESTIC_PASSWORD_FILE'] === undefined
-  ) {
+  if (!hasPassword(passwordFile))
     throw new FarmError(
       'backup.password',
       'the backups are encrypted',
-      'name the file with their password: --password-file FILE (it was state/backup-password)',
+      'run it at a terminal, which asks for their password, or name a file that has it: --password-file FILE',
     );
-  }
   return {
     location: locationOf(resolveLocation(from), '/'),
     passwordFile: passwordFile === undefined ? undefined : resolve(passwordFile),
     cache: undefined,
   };
+}
+
+function hasPassword(passwordFile: string | undefined): boolean {
+  return (passwordFile ?? process.env['RESTIC_PASSWORD'] ?? process.env['RESTIC_PASSWORD_FILE']) !== undefined;
 }
 
 /**

@@ -116,8 +116,8 @@ function makeFarm(directory: string): void {
     ...[
       'name: lab',
       'nfs: { processes: 2 }',
-      `backup: { to: ${join(top, 'backups')} }`,
       'sealed: false',
+      `backup: { to: ${join(top, 'backups')}, password_file: ${join(top, 'password')} }`,
       'networks:',
       '  main: { interface: eth0, address: 10.11.0.1/24 }',
     ],
@@ -136,6 +136,7 @@ describe.skipIf(lacking !== undefined)(
   () => {
     beforeAll(async () => {
       top = mkdtempSync(join(tmpdir(), 'farm-backup-'));
+      writeFileSync(join(top, 'password'), 'correct horse\n');
       makeFarm(farmIn('old'));
       makeSpaces(Object.values(spaces));
       ip('-n', spaces.server, 'link', 'add', 'eth0', 'type', 'veth', 'peer', 'name', 'eth0', 'netns', spaces.node);
@@ -170,7 +171,6 @@ describe.skipIf(lacking !== undefined)(
       await sendToNode('write', '/home/later', 'x');
       await sendToNode('count', '/etc/first', '/etc/second');
       const output = farm(farmIn('old'), 'backup');
-      expect(output).toMatch(/state\/backup-password has the password/);
       expect(output).toMatch(/backup [0-9a-f]+: \d+ files/);
       expect(Number(await sendToNode('stop'))).toBeGreaterThan(10);
       await sendToNode('write', '/etc/motd', 'PRIVATE');
@@ -178,7 +178,6 @@ describe.skipIf(lacking !== undefined)(
       await sendToNode('write', '/home/after', 'made after the backup');
       await sendToNode('write', '/etc/after', 'made after the backup');
       const password = join(top, 'password');
-      writeFileSync(password, readFileSync(join(farmIn('old'), 'state', 'backup-password')));
       await endServer('SIGKILL');
       rmSync(farmIn('old'), { recursive: true });
 
@@ -378,7 +377,7 @@ describe.skipIf(lacking !== undefined)(
       );
 
       const again = farmIn('unlinked');
-      farm('/', 'restore', '--from', place, '--password-file', join(big, 'state', 'backup-password'), '--to', again);
+      farm('/', 'restore', '--from', place, '--password-file', join(top, 'password'), '--to', again);
       expect(readdirSync(join(again, 'shared', 'home'))).toEqual(
         readdirSync(join(big, 'home')).filter((name) => name !== 'backups'),
       );

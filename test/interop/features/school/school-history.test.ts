@@ -238,7 +238,8 @@ describe('a leaver', () => {
     school.as('coak', 'echo coak >coak/diary');
     makeKey(school.directory);
     appendFileSync(school.path('farm.yaml'), `backup: { to: ${join(school.top, 'backups')} }\n`);
-    expect(await school.run('backup')).toMatchObject({ status: 0 });
+    writeFileSync(join(school.top, 'password'), 'secret');
+    expect(await school.run('backup', '--password-file', join(school.top, 'password'))).toMatchObject({ status: 0 });
     await school.import([...ash('7a'), ...elm('8a')], ...newYear);
     expect((await school.run('restore', '/home/coak/diary')).stderr).toContain('.archive/homes/coak.1007/diary');
     expect((await school.run('restore', '/home/classes/class-7a/trip')).stderr).toContain('another user or group');

@@ -196,8 +196,12 @@ describe.skipIf(!isRoot)('a second server', { timeout: 240_000 }, () => {
   });
 
   it('does not let a restored backup replace the copy', async () => {
-    expect(await one.run('farm -C /srv/lab backup --to /srv/backups')).toMatch(/status 0$/);
-    const from = '--from /srv/backups --password-file /srv/lab/state/backup-password';
+    expect(
+      await one.run(
+        'echo secret >/srv/password; farm -C /srv/lab backup --to /srv/backups --password-file /srv/password',
+      ),
+    ).toMatch(/status 0$/);
+    const from = '--from /srv/backups --password-file /srv/password';
     expect(await one.run(`farm restore ${from} --to /srv/restored`)).toContain('two is no longer synced');
     expect(await one.run('farm -C /srv/restored standby sync')).toMatch(/has no standby.*status 2$/s);
   });
