@@ -67,6 +67,7 @@ function linkTargets(farm: Farm): readonly { readonly path: string; readonly tar
 
 /** The server only reads overlays and recipes, which are often links into a repository. */
 function isWritten(farm: string, { path, isPart, kind, target }: Link): boolean {
+  if (isWithin(target, farm)) return false;
   if (isWithin(path, 'overlays') || (kind !== 'broken' && !statSync(target).isDirectory())) return false;
   return isPart || [nodeLogsDirectory(farm), swapDirectory(farm)].includes(join(farm, path));
 }

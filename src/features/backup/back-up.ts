@@ -23,7 +23,7 @@ import {
   stateDirectory,
   swapDirectory,
 } from '../../config/directory.ts';
-import { type Link, linksOf } from '../../config/disks/links.ts';
+import type { Link } from '../../config/disks/links.ts';
 import { disksFile, writeRecords } from '../../config/disks/records.ts';
 import { lockHolder, takeLock } from '../../config/edit/config-lock.ts';
 import type { Farm } from '../../config/farm.ts';
@@ -35,7 +35,7 @@ import { type DiskSurvey, isSameDirectory, surveyDisks } from './disks.ts';
 import { compareInventories, objectsBelow, readInventory, writeInventory } from './file-inventory.ts';
 import { type Frozen, freeze, thaw } from './frozen-paths.ts';
 import { isNewPlace, recordBackup, recordLeftOut } from './last-backup.ts';
-import { targetsBelow } from './linked-parts.ts';
+import { copyTargets, linksToStore, removeCopiedTargets, targetsBelow, unreachedParts } from './linked-parts.ts';
 import { Omissions, omissionMessage, tooLongReason } from './omissions.ts';
 import { parseReadError, type ReadError } from './read-errors.ts';
 import {
@@ -43,6 +43,7 @@ import {
   filesTag,
   incompleteTag,
   leftOutTag,
+  linkedTag,
   openOrInitRepository,
   type Snapshot,
   snapshots,
@@ -115,30 +116,30 @@ export async function backUp(options: BackupOptions): Promise<BackupReport> {
   try {
     const mayCreate = options.init || isNewPlace(farm.directory, repository.location);
     const earlier = await openOrInitRepository(repository, farm.name, mayCreate, signal);
-    const links = linksOf(farm);
+    const links = linksToStore(farm, repository);
     const followed = links.filter(({ kind }) => kind === 'followed');
     const disks = surveyDisks(farm, links, options.forgetDisks);
     writeRecords(farm.directory, disks.records);
     const { unmounted, empty, mounted } = disks;
     const sources = { earlier, links: followed, mounted };
-    const broken = links
-      .filter(({ kind }) => kind === 'broken')
-      .map(({ path, target }) => `${path}: a symlink to ${target}, which is missing`);
+    const broken = unreachedParts(links);
     const unsynced = await syncAsyncPaths(farm);
     const files = await backUpFiles(options, sources);
     const leftOut = files?.leftOut ?? [];
     recordLeftOut(farm.directory, leftOut);
-    const lacksFiles = [...unmounted, ...broken, ...unsynced, ...(files?.unread ?? [])].length > 0;
+    const uncopied = await copyTargets(farm.directory, links);
+    const lacksFiles = [...unmounted, ...broken, ...unsynced, ...uncopied, ...(files?.unread ?? [])].length > 0;
     const tags = [
       stateSnapshotTag,
       ...(files === undefined ? [] : [filesOfTag(files.id)]),
+      ...(links.some(({ kind }) => kind === 'copied') ? [linkedTag] : []),
       ...(lacksFiles ? [incompleteTag] : []),
       ...(leftOut.length > 0 ? [leftOutTag] : []),
     ];
     const moment = await backUpState(options, sources, tags);
     const id = moment.unread.length > 0 && !lacksFiles ? await tagIncomplete(options, moment.id, earlier) : moment.id;
     const parts = files === undefined ? [moment] : [files, moment];
-    const unread = [...broken, ...unsynced, ...parts.flatMap((part) => part.unread)];
+    const unread = [...broken, ...unsynced, ...uncopied, ...parts.flatMap((part) => part.unread)];
     if (options.isForStandby !== true)
       recordBackup(
         farm.directory,
@@ -156,9 +157,10 @@ export async function backUp(options: BackupOptions): Promise<BackupReport> {
       changed: parts.flatMap(({ changed }) => changed),
       unread,
       leftOut,
-      keptLinks: links.filter(({ kind }) => kind === 'kept'),
+      keptLinks: links.filter(({ kind, isPart }) => kind === 'kept' && !isPart),
     };
   } finally {
+    removeCopiedTargets(farm.directory);
     rmSync(lock, { force: true });
   }
 }

@@ -25,6 +25,8 @@ export const filesTag = 'farm-files';
 export const incompleteTag = 'farm-incomplete';
 /** Snapshot tag for a backup whose state lists the users' files that were left out. */
 export const leftOutTag = 'farm-left-out';
+/** Snapshot tag for a backup whose state has copies of the targets of symlinks. */
+export const linkedTag = 'farm-linked';
 /** Prefix of the tag linking a state snapshot to its files snapshot. */
 const filesOfPrefix = 'files-';
 

@@ -15,6 +15,7 @@ import { anyText, object, objectParser } from '../../base/json/schemas.ts';
 import { printable } from '../../base/printable.ts';
 import { run } from '../../base/processes.ts';
 import { configFile, heldDirectory, privateDirectory, stateDirectory } from '../../config/directory.ts';
+import { outerSharedPaths } from '../../config/disks/links.ts';
 import { requireDisks } from '../../config/disks/missing.ts';
 import type { Farm } from '../../config/farm.ts';
 import type { OnProgress } from '../../image/progress.ts';
@@ -27,9 +28,10 @@ import { openExistingAncestor, openStage, pathExistsError } from './destination.
 import { placeInArchive, requireSameOwners } from './former-owners.ts';
 import { digHoles } from './holes.ts';
 import { leftOutFile } from './last-backup.ts';
+import { copiesDirectory, installCopiedTargets } from './linked-parts.ts';
 import { lockOf, withLockedStage } from './locked-stage.ts';
 import { isOmissionWithin } from './omissions.ts';
-import { type Backup, leftOutTag } from './repository.ts';
+import { type Backup, leftOutTag, linkedTag } from './repository.ts';
 import { type Repository, restic } from './restic.ts';
 import { installHeldFiles, prepareState } from './restored-state.ts';
 
@@ -89,7 +91,13 @@ export async function restorePath(
     if (isBelow(to, farm.directory)) requireDisks(farm.directory, [relative(farm.directory, to)]);
     const stage = openStage(parent, `${stagingName}-`);
     try {
-      const errors = await unpack(options, snapshot, { stage: stage.path, to }, `restore ${path}`, [path]);
+      const place = { stage: stage.path, to };
+      const errors = [...(await unpack(options, snapshot, place, `restore ${path}`, [path]))];
+      // No link inside a shared path is followed.
+      if (options.backup.tags.includes(linkedTag) && !outerSharedPaths(farm).some((shared) => isBelow(path, shared))) {
+        errors.push(...(await unpack(options, options.backup.id, place, `restore ${path}`, [copiesDirectory('')])));
+        installCopiedTargets(stage.path);
+      }
       if (!entryExists(join(stage.path, path)))
         throw absent(options.backup, path, placeInArchive(farm.directory, path));
       if (to === join(farm.directory, path)) requireSameOwners(farm.directory, stage.path, path);

@@ -17,9 +17,11 @@ import { renumber } from '../../vfs/disk/renumber.ts';
 import { skipIdsAfterRestore } from '../../vfs/private/skip-numbers.ts';
 import { seenFile } from './back-up.ts';
 import { missingCodes, readInventory } from './file-inventory.ts';
+import { installCopiedTargets } from './linked-parts.ts';
 
 /** Prepares the state in `farm` before a server starts. Returns a message per damaged part. */
 export async function prepareState(farm: string): Promise<readonly string[]> {
+  installCopiedTargets(farm);
   installHeldFiles(heldDirectory(farm), stateDirectory(farm));
   const errors: string[] = [];
   for (const node of privateTrees(farm)) {

@@ -6,10 +6,12 @@ import {
   chownSync,
   existsSync,
   linkSync,
+  lstatSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
+  readlinkSync,
   renameSync,
   rmSync,
   statSync,
@@ -352,9 +354,21 @@ describe.skipIf(lacking !== undefined)(
         mkdirSync(path, { recursive: true, mode: 0o700 });
       for (let index = 0; index < 20; index++) writeFileSync(join(big, 'home', `user${index}`), '');
       symlinkSync(join(big, 'home'), join(directory, 'shared', 'home'));
-      for (const name of ['images', 'state', 'farm.yaml']) {
-        renameSync(join(directory, name), join(big, name));
-        symlinkSync(join(big, name), join(directory, name));
+      for (const name of ['uploads', 'certificates', 'state/accounts']) mkdirSync(join(directory, name));
+      const files = ['farm.yaml', 'state/key', 'images/own.yaml', 'certificates/key', 'state/accounts/ids'];
+      for (const name of files.slice(2)) writeFileSync(join(directory, name), name);
+      const linked = [
+        ...files.slice(0, 3),
+        `images/debian-13/${version}`,
+        'images',
+        'state/accounts',
+        'state',
+        'uploads',
+        'certificates',
+      ];
+      for (const name of linked) {
+        renameSync(join(directory, name), join(big, name.replaceAll('/', '-')));
+        symlinkSync(join(big, name.replaceAll('/', '-')), join(directory, name));
       }
       const sparse = join(ann, 'work', 'disk');
       writeFileSync(sparse, 'start', { mode: 0o440 });
@@ -372,17 +386,18 @@ describe.skipIf(lacking !== undefined)(
         execFileSync('getfacl', ['-n', '.', 'ann', 'ann/work', 'ann/work/disk'], { cwd, encoding: 'utf8' });
       const before = facts();
       const aclsBefore = acls();
-      expect(farm(directory, 'backup', '--to', place)).toContain(
-        `farm.yaml is stored as a symlink: ${big}/farm.yaml is not in the backup`,
-      );
+      expect(farm(directory, 'backup', '--to', place)).not.toContain('symlink');
 
       const again = farmIn('unlinked');
       farm('/', 'restore', '--from', place, '--password-file', join(top, 'password'), '--to', again);
       expect(readdirSync(join(again, 'shared', 'home'))).toEqual(
         readdirSync(join(big, 'home')).filter((name) => name !== 'backups'),
       );
-      for (const path of ['shared/home', 'images', 'state'])
-        expect(statSync(join(again, path)).ino).not.toBe(statSync(join(directory, path)).ino);
+      expect(['shared/home', ...linked].filter((path) => lstatSync(join(again, path)).isSymbolicLink())).toEqual([]);
+      expect(readlinkSync(join(again, 'images/debian-13/current'))).toBe(version);
+      for (const path of files) expect(readFileSync(join(again, path))).toEqual(readFileSync(join(directory, path)));
+      farm(directory, 'restore', 'images/own.yaml', '--from', place, '--to', join(top, 'own.yaml'));
+      expect(lstatSync(join(top, 'own.yaml')).isFile()).toBe(true);
 
       rmSync(ann, { recursive: true });
       farm(directory, 'restore', '/home/ann/work', '--from', place);
