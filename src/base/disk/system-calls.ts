@@ -1,5 +1,5 @@
 // File system calls that Node.js lacks, made through koffi. They fail with the same kind of error as those of node:fs,
-// or with `FarmError` `program.native`. All but `readAclSync` run in libuv's thread pool.
+// or with `FarmError` `program.native`. All but those named `Sync` run in libuv's thread pool.
 import { constants } from 'node:os';
 import { getSystemErrorName } from 'node:util';
 import { koffi } from '../installed/koffi.ts';
@@ -12,6 +12,9 @@ const prototypes = {
   getxattr: 'long getxattr(const char *path, const char *name, void *value, size_t size)',
   setxattr: 'int setxattr(const char *path, const char *name, const void *value, size_t size, int flags)',
   removexattr: 'int removexattr(const char *path, const char *name)',
+  listxattr: 'long listxattr(const char *path, void *list, size_t size)',
+  lseek: 'long lseek(int fd, long offset, int whence)',
+  utimensat: 'int utimensat(int directory, const char *path, const void *times, int flags)',
   utimes: 'int utimes(const char *path, const void *times)',
   syncfs: 'int syncfs(int fd)',
   // glibc has no function for this call before version 2.33.
@@ -132,4 +135,52 @@ export async function syncFileSystem(fd: number): Promise<void> {
   check('syncfs', await call('syncfs', fd));
   // On ext4 without a journal, syncfs(2) writes its last blocks after the disk's flush.
   await fsyncAsync(fd);
+}
+
+/** Returns all extended attributes, as names and values. */
+export function readAttributesSync(path: string): readonly (readonly [name: string, value: Buffer])[] {
+  const listed = callSync('listxattr', path, null, 0);
+  if (listed === 0 || isAbsent(listed)) return [];
+  const buffer = Buffer.allocUnsafeSlow(maxAttributeBytes);
+  const names = buffer.toString('utf8', 0, check('listxattr', callSync('listxattr', path, buffer, buffer.length)));
+  return names
+    .split('\0')
+    .slice(0, -1)
+    .flatMap((name) => {
+      const size = callSync('getxattr', path, name, buffer, buffer.length);
+      return isAbsent(size) ? [] : [[name, Buffer.from(buffer.subarray(0, check('getxattr', size)))] as const];
+    });
+}
+
+/** Does nothing on a file system without such attributes. */
+export function setAttributeSync(path: string, name: string, value: Buffer): void {
+  const result = callSync('setxattr', path, name, value, value.length, 0);
+  if (!isAbsent(result)) check('setxattr', result);
+}
+
+export function removeAclsSync(path: string): void {
+  for (const kind of ['access', 'default'] as const) {
+    const result = callSync('removexattr', path, attributeOf(kind));
+    if (!isAbsent(result)) check('removexattr', result);
+  }
+}
+
+/** AT_FDCWD of linux/fcntl.h. */
+const workingDirectory = -100;
+const secondNs = 1_000_000_000n;
+
+/** Sets both times to the nanosecond, which node:fs cannot. It needs a 64-bit process. */
+export function setTimesSync(path: string, timeNs: bigint): void {
+  const fraction = ((timeNs % secondNs) + secondNs) % secondNs;
+  const time = [(timeNs - fraction) / secondNs, fraction];
+  check('utimensat', callSync('utimensat', workingDirectory, path, BigInt64Array.of(...time, ...time), 0));
+}
+
+/** SEEK_DATA and SEEK_HOLE of linux/fs.h. */
+const whence = { data: 3, hole: 4 } as const;
+
+/** Returns where the next data or hole of a file begins, at `offset` or later; undefined if there is none. */
+export function seekSync(fd: number, offset: number, next: keyof typeof whence): number | undefined {
+  const result = callSync('lseek', fd, offset, whence[next]);
+  return result === -constants.errno.ENXIO ? undefined : Number(check('lseek', result));
 }

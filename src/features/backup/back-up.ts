@@ -1,5 +1,5 @@
 // Backs up a running farm: first the shared files, one by one, then a point-in-time copy of everything else.
-import { existsSync, readdirSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { type BigIntStats, existsSync, readdirSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Clock } from '../../base/clock.ts';
@@ -31,25 +31,29 @@ import type { OnProgress } from '../../image/progress.ts';
 import { holdJournals, holdOtherState, holdPath } from '../../roots/backup-hold.ts';
 import { privateTrees } from '../../roots/private-directories.ts';
 import { runOnServerOrLocally } from '../../roots/server-lock.ts';
+import { archiveName } from './archive/format.ts';
+import { Packer } from './archive/pack.ts';
+import { ArchiveSelection, isTooLong } from './archive/selection.ts';
 import { type DiskSurvey, isSameDirectory, surveyDisks } from './disks.ts';
 import { compareInventories, objectsBelow, readInventory, writeInventory } from './file-inventory.ts';
 import { type Frozen, freeze, thaw } from './frozen-paths.ts';
-import { isNewPlace, recordBackup, recordLeftOut } from './last-backup.ts';
+import { isNewPlace, recordBackup } from './last-backup.ts';
+import { leftOutFile } from './left-out.ts';
 import { copyTargets, linksToStore, removeCopiedTargets, targetsBelow, unreachedParts } from './linked-parts.ts';
-import { Omissions, omissionMessage, tooLongReason } from './omissions.ts';
 import { parseReadError, type ReadError } from './read-errors.ts';
 import {
+  archiveOfTag,
+  archiveTag,
   filesOfTag,
   filesTag,
   incompleteTag,
-  leftOutTag,
   linkedTag,
   openOrInitRepository,
   type Snapshot,
   snapshots,
   stateSnapshotTag,
 } from './repository.ts';
-import { incompleteExitStatus, type Repository, restic } from './restic.ts';
+import { incompleteExitStatus, type Repository, type ResticOptions, restic } from './restic.ts';
 import { syncAsyncPaths } from './sync-paths.ts';
 
 export interface BackupOptions {
@@ -76,8 +80,6 @@ interface Stored {
   readonly changed: readonly string[];
   /** Paths that could not be read, with the reason. */
   readonly unread: readonly string[];
-  /** Users' files that restic cannot take, with the reason. They do not make the backup incomplete. */
-  readonly leftOut: readonly string[];
 }
 
 export interface BackupReport extends Stored, Pick<DiskSurvey, 'unmounted' | 'empty'> {
@@ -124,21 +126,22 @@ export async function backUp(options: BackupOptions): Promise<BackupReport> {
     const sources = { earlier, links: followed, mounted };
     const broken = unreachedParts(links);
     const unsynced = await syncAsyncPaths(farm);
-    const files = await backUpFiles(options, sources);
-    const leftOut = files?.leftOut ?? [];
-    recordLeftOut(farm.directory, leftOut);
+    const { files, archive } = await backUpFiles(options, sources);
+    const shared = [files, archive].filter((part) => part !== undefined);
+    rmSync(leftOutFile(farm.directory), { force: true });
     const uncopied = await copyTargets(farm.directory, links);
-    const lacksFiles = [...unmounted, ...broken, ...unsynced, ...uncopied, ...(files?.unread ?? [])].length > 0;
+    const lacksFiles =
+      [...unmounted, ...broken, ...unsynced, ...uncopied, ...shared.flatMap(({ unread }) => unread)].length > 0;
     const tags = [
       stateSnapshotTag,
       ...(files === undefined ? [] : [filesOfTag(files.id)]),
+      ...(archive === undefined ? [] : [archiveOfTag(archive.id)]),
       ...(links.some(({ kind }) => kind === 'copied') ? [linkedTag] : []),
       ...(lacksFiles ? [incompleteTag] : []),
-      ...(leftOut.length > 0 ? [leftOutTag] : []),
     ];
     const moment = await backUpState(options, sources, tags);
     const id = moment.unread.length > 0 && !lacksFiles ? await tagIncomplete(options, moment.id, earlier) : moment.id;
-    const parts = files === undefined ? [moment] : [files, moment];
+    const parts = [...shared, moment];
     const unread = [...broken, ...unsynced, ...uncopied, ...parts.flatMap((part) => part.unread)];
     if (options.isForStandby !== true)
       recordBackup(
@@ -154,9 +157,8 @@ export async function backUp(options: BackupOptions): Promise<BackupReport> {
       addedBytes: sum(({ addedBytes }) => addedBytes),
       totalBytes: sum(({ totalBytes }) => totalBytes),
       files: sum((part) => part.files),
-      changed: parts.flatMap(({ changed }) => changed),
+      changed: [...new Set(parts.flatMap(({ changed }) => changed))],
       unread,
-      leftOut,
       keptLinks: links.filter(({ kind, isPart }) => kind === 'kept' && !isPart),
     };
   } finally {
@@ -188,12 +190,15 @@ async function tagIncomplete(
 type Sources = Pick<Part, 'earlier' | 'links' | 'mounted'>;
 
 /** Backs up images, shared paths and uploads, and records an inventory of the shared paths. */
-async function backUpFiles(options: BackupOptions, sources: Sources): Promise<Stored | undefined> {
+async function backUpFiles(
+  options: BackupOptions,
+  sources: Sources,
+): Promise<{ readonly files?: Stored; readonly archive?: Stored | undefined }> {
   const { directory } = options.farm;
   const entries = sharedEntries.filter((entry) => existsSync(join(directory, entry)));
   const seen = join(backupDirectory(directory), seenFile);
   rmSync(seen, { force: true });
-  if (entries.length === 0) return undefined;
+  if (entries.length === 0) return {};
   options.onProgress('look at shared files');
   const frozen = await freeze(options.farm);
   try {
@@ -203,13 +208,16 @@ async function backUpFiles(options: BackupOptions, sources: Sources): Promise<St
       .filter(({ path }) => isWithin(path, 'shared'))
       .map(({ path, target }) => ({ directory: join(directory, path), view: target }));
     const views = [...linked, ...frozen];
-    const omissions = new Omissions(options.farm.backup.maxSparseBytes);
-    writeInventory(
-      before,
-      objectsBelow(top, views, (path, stat) => omissions.admit(path, stat)),
-    );
+    const selection = new ArchiveSelection(options.farm.backup.maxSparseBytes);
+    const admit = (path: string, stat: BigIntStats, place: Buffer): boolean => {
+      selection.consider(path, stat, place);
+      return !isTooLong(path);
+    };
+    writeInventory(before, objectsBelow(top, views, admit));
+    // restic stores a file that is renamed later under its new name, so the archive comes first.
+    const archive = selection.paths.size === 0 ? undefined : await storeArchive(options, views, selection.paths);
     const excludeFile = `${seen}.excluded`;
-    writeFileSync(excludeFile, omissions.excludeFile(top), { mode: 0o600 });
+    writeFileSync(excludeFile, selection.excludeFile(top), { mode: 0o600 });
     const excluded = [
       join(sharedDirectory(directory, checkpointsPath), '*'),
       join(directory, 'images', '*', '.build-*'),
@@ -223,19 +231,28 @@ async function backUpFiles(options: BackupOptions, sources: Sources): Promise<St
       frozen,
       step: 'store images and shared files',
     });
-    const changed: string[] = [];
+    const changed = [...report.changed];
     const note = (path: string): void => void changed.push(join('shared', Buffer.from(path, 'latin1').toString()));
-    const after = objectsBelow(top, views, (path) => !omissions.has(path));
+    const after = objectsBelow(top, views, (path) => !isTooLong(path));
     writeInventory(seen, compareInventories(readInventory(before), after, note));
     for (const file of [before, excludeFile]) rmSync(file);
-    return {
-      ...report,
-      changed: [...new Set([...changed, ...report.changed])],
-      leftOut: [...new Set([...omissions.messages(), ...report.leftOut])],
-    };
+    return { files: { ...report, changed }, archive };
   } finally {
     await thaw(frozen);
   }
+}
+
+/** Streams the files that restic cannot take into a snapshot of their own, so that they need no space on the server. */
+async function storeArchive(
+  options: BackupOptions,
+  views: readonly Frozen[],
+  paths: Iterable<string>,
+): Promise<Stored> {
+  const { directory, name, backup } = options.farm;
+  const packer = new Packer({ top: allSharedDirectory(directory), views, paths, maxZeroBytes: backup.maxSparseBytes });
+  const args = ['--host', name, '--tag', archiveTag, '--stdin', '--stdin-filename', archiveName];
+  const stored = await runBackup(options, args, 'store sparse files and long paths', { input: () => packer.pack() });
+  return { ...stored, files: packer.files, changed: [...packer.changed], unread: [...stored.unread, ...packer.unread] };
 }
 
 /** Stores a point-in-time copy of farm.yaml, overlays, state and private trees. */
@@ -317,9 +334,10 @@ const readSummary = objectParser(() => ({
 }));
 
 async function store(
-  { farm, repository, onProgress, signal }: BackupOptions,
+  options: BackupOptions,
   { entries, links, mounted, excluded, excludeFile, tags, earlier, frozen = [], step }: Part,
 ): Promise<Stored> {
+  const { farm, repository } = options;
   const { directory, name } = farm;
   const parent = earlier.findLast((snapshot) => snapshot.tags.includes(tags[0] ?? ''));
   const escaped = (pattern: string): string => directory.replace(/[\\*?[]/g, '\\$&') + pattern.slice(directory.length);
@@ -332,13 +350,24 @@ async function store(
   const isExcluded = (path: string): boolean =>
     ownPaths.includes(path) || excluded.some((pattern) => matches(path, relative(directory, pattern)));
   const args = [
-    ...['backup', '--json', '--host', name],
+    '--host',
+    name,
     ...(parent === undefined ? [] : ['--parent', parent.id]),
     ...tags.flatMap((tag) => ['--tag', tag]),
     ...patterns.flatMap((pattern) => ['--exclude', escaped(pattern)]),
     ...(excludeFile === undefined ? [] : ['--exclude-file', excludeFile]),
     ...['--', ...entries, ...followed.flatMap((link) => targetsBelow(link, isExcluded))],
   ];
+  return await runBackup(options, args, step, { frozen });
+}
+
+/** Makes one snapshot. */
+async function runBackup(
+  { farm: { directory }, repository, onProgress, signal }: BackupOptions,
+  args: readonly string[],
+  step: string,
+  source: Pick<ResticOptions, 'frozen' | 'input'>,
+): Promise<Stored> {
   let lastSummary: JsonObject | undefined;
   const onMessage = (message: JsonObject): void => {
     if (message['message_type'] === 'summary') lastSummary = message;
@@ -351,8 +380,8 @@ async function store(
   const beganMs = Date.now();
   const { status, stderrLines: errors } = await restic(
     repository,
-    args,
-    { cwd: directory, frozen, signal, onMessage },
+    ['backup', '--json', ...args],
+    { ...source, cwd: directory, signal, onMessage },
     { status: incompleteExitStatus },
   );
   if (lastSummary === undefined)
@@ -377,7 +406,6 @@ async function store(
       .map(({ path }) => path)
       .filter((path) => path.startsWith('shared/')),
     unread: [...ofKind('unread').map(({ path, why }) => `${path}: ${why}`), ...unnamed],
-    leftOut: ofKind('too-long').map(({ path }) => omissionMessage(path, tooLongReason)),
   };
 }
 

@@ -42,7 +42,7 @@ interface Place {
   readonly top: string;
   readonly from: number;
   readonly views: ReadonlyMap<string, string>;
-  readonly admit: (path: string, stat: BigIntStats) => boolean;
+  readonly admit: (path: string, stat: BigIntStats, place: Buffer) => boolean;
 }
 
 function* objectsFrom(above: Place, path: string): Iterable<InventoryEntry> {
@@ -50,7 +50,7 @@ function* objectsFrom(above: Place, path: string): Iterable<InventoryEntry> {
   const place = view === undefined ? above : { ...above, top: view, from: path.length };
   const bytes = Buffer.concat([Buffer.from(place.top), Buffer.from(path.slice(place.from), 'latin1')]);
   const stat = unlessError(missingCodes, () => lstatSync(bytes, { bigint: true }));
-  if (stat === undefined || !place.admit(path.slice(1), stat)) return;
+  if (stat === undefined || !place.admit(path.slice(1), stat, bytes)) return;
   yield { path: path.slice(1), identity: identityOf(stat), changed: stat.isDirectory() ? '' : String(stat.ctimeNs) };
   if (!stat.isDirectory()) return;
   for (const name of unlessError(missingCodes, () => readdirSync(bytes, 'latin1'))?.sort() ?? [])

@@ -6,7 +6,6 @@ import { errorMessage, systemCode, unlessError, WireError } from '../../base/err
 import { chownToDirectoryOwner } from '../../base/files/owner.ts';
 import { readJson } from '../../base/json/read.ts';
 import { integer, objectParser, text } from '../../base/json/schemas.ts';
-import { printable } from '../../base/printable.ts';
 import { shellWord } from '../../base/shell.ts';
 import { allSharedDirectory, backupDirectory } from '../../config/directory.ts';
 import type { Farm } from '../../config/farm.ts';
@@ -54,16 +53,6 @@ export function recordBackup(directory: string, last: LastBackup, isComplete: bo
   if (isComplete) rmSync(incompleteFile(directory), { force: true });
 }
 
-/** Lists what the latest backup or sync has left out, one per line. */
-export function leftOutFile(directory: string): string {
-  return join(backupDirectory(directory), 'left-out');
-}
-
-export function recordLeftOut(directory: string, messages: readonly string[]): void {
-  if (messages.length === 0) rmSync(leftOutFile(directory), { force: true });
-  else writeNote(directory, leftOutFile(directory), `${messages.map(printable).join('\n')}\n`);
-}
-
 /** Returns false where the farm has made backups, whose absence then means a missing disk. */
 export function isNewPlace(directory: string, location: string): boolean {
   return !usedRepositories(directory).includes(location);
@@ -91,12 +80,7 @@ function readRecord(path: string): LastBackup | undefined {
 
 /** Returns the `farm doctor` findings for backups; none while the farm has no data to lose. */
 export function backupFindings(farm: BackedUpFarm, now: number, unitsDirectory?: string): readonly Finding[] {
-  const { directory } = farm;
-  const findings = [...ageFindings(farm, now, unitsDirectory), ...passwordFindings(farm)];
-  if (!existsSync(leftOutFile(directory))) return findings;
-  const message =
-    "the last backup left out some users' files, because their paths are too long or they are huge sparse files";
-  return [...findings, { check, state: 'warn', message, hint: `see the list in ${leftOutFile(directory)}` }];
+  return [...ageFindings(farm, now, unitsDirectory), ...passwordFindings(farm)];
 }
 
 function passwordFindings(farm: BackedUpFarm): readonly Finding[] {

@@ -1,8 +1,7 @@
 // Removes old backups according to `keep` in farm.yaml, and prunes unreferenced data.
 // farm selects the backups itself, because restic's own policy would count incomplete ones.
 
-import type { Backup } from './repository.ts';
-import { backupsIn, filesTag, snapshots } from './repository.ts';
+import { type Backup, backupsIn, isPartOf, type Snapshot, snapshots, stateSnapshotTag } from './repository.ts';
 import { type Repository, restic } from './restic.ts';
 import type { KeepRules } from './settings.ts';
 
@@ -17,10 +16,10 @@ export async function prune(
   const backups = retained(backupsIn(all), rules, Date.now());
   const expired = backupsIn(all).filter(({ id }) => !backups.some((kept) => kept.id === id));
   const last = backups.at(-1)?.time ?? 0;
-  // Orphaned files snapshots come from removed or interrupted backups. The latest are kept so the next backup can
+  // Orphaned snapshots come from removed or interrupted backups. The latest are kept so the next backup can
   // resume.
-  const isOrphan = (id: string): boolean => !backups.some(({ files }) => files !== undefined && id.startsWith(files));
-  const orphans = all.filter(({ id, tags, time }) => tags.includes(filesTag) && time < last && isOrphan(id));
+  const isOrphan = (snapshot: Snapshot): boolean => !backups.some((backup) => isPartOf(snapshot, backup));
+  const orphans = all.filter((each) => !each.tags.includes(stateSnapshotTag) && each.time < last && isOrphan(each));
   // Remove backups before their file snapshots, so that an interruption leaves no dangling reference.
   for (const group of [expired, orphans]) {
     if (group.length > 0) await restic(repository, ['forget', '--quiet', ...group.map(({ id }) => id)], { signal });

@@ -4,12 +4,13 @@ import { dirname, join } from 'node:path';
 import { hasCode, WireError } from '../../base/errors.ts';
 import { readJson } from '../../base/json/read.ts';
 import { anyText, anything, objectParser } from '../../base/json/schemas.ts';
+import { isTooLong } from './archive/selection.ts';
 
 export interface ReadError {
   /** Relative to the farm directory. */
   readonly path: string;
   readonly why: string;
-  readonly kind: 'changed' | 'too-long' | 'unread';
+  readonly kind: 'changed' | 'unread';
 }
 
 // restic 0.14 prints the number of an error, and later versions its text. Both come after the file's name.
@@ -28,7 +29,11 @@ export function parseReadError(line: string, directory: string, beganMs: number)
       const path = item.startsWith(`${directory}/`) ? item.slice(directory.length + 1) : item;
       const why = JSON.stringify(cause);
       const isShared = path.startsWith('shared/');
-      if (isShared && tooLong.test(why)) return [{ path, why, kind: 'too-long' }];
+      // The archive has the long paths that existed when the backup began.
+      if (isShared && tooLong.test(why)) {
+        const isNew = isTooLong(Buffer.from(path.slice('shared/'.length)).toString('latin1'));
+        return [{ path, why, kind: isNew ? 'changed' : 'unread' }];
+      }
       const sinceMs = isShared && !unreadable.test(why) ? beganMs : Number.POSITIVE_INFINITY;
       const isChanged = (isShared && replaced.test(why)) || hasChanged(join(directory, path), sinceMs);
       return [{ path, why, kind: isChanged ? 'changed' : 'unread' }];

@@ -21,14 +21,16 @@ const otherRemote = /^([^/]*:|\\\\)/;
 /** A backup is two restic snapshots: the shared files, then the farm's state, which completes it. */
 export const stateSnapshotTag = 'farm';
 export const filesTag = 'farm-files';
+/** A backup has this third snapshot only if there are files that restic cannot take. */
+export const archiveTag = 'farm-archive';
 /** Snapshot tag for a backup with missing files. */
 export const incompleteTag = 'farm-incomplete';
-/** Snapshot tag for a backup whose state lists the users' files that were left out. */
-export const leftOutTag = 'farm-left-out';
 /** Snapshot tag for a backup whose state has copies of the targets of symlinks. */
 export const linkedTag = 'farm-linked';
 /** Prefix of the tag linking a state snapshot to its files snapshot. */
 const filesOfPrefix = 'files-';
+/** Prefix of the tag linking a state snapshot to its archive. */
+const archiveOfPrefix = 'archive-';
 
 export interface Snapshot {
   readonly id: string;
@@ -42,6 +44,8 @@ export interface Snapshot {
 export interface Backup extends Snapshot {
   /** The snapshot with images, shared paths and uploads; undefined if the farm had none. */
   readonly files: string | undefined;
+  /** The snapshot with the archive, if the backup needed one. */
+  readonly archive: string | undefined;
   /** False if files could not be read, or a disk was not mounted. */
   readonly isComplete: boolean;
 }
@@ -153,12 +157,21 @@ export async function snapshots(
   );
   return readJson(json, readSnapshots)
     .map(({ id, time, hostname, tags }) => ({ id, time: Date.parse(time), farm: hostname, tags }))
-    .filter(({ tags }) => tags.includes(stateSnapshotTag) || tags.includes(filesTag))
+    .filter(({ tags }) => [stateSnapshotTag, filesTag, archiveTag].some((tag) => tags.includes(tag)))
     .sort((one, other) => one.time - other.time);
 }
 
 export function filesOfTag(snapshot: string): string {
   return `${filesOfPrefix}${snapshot}`;
+}
+
+export function archiveOfTag(snapshot: string): string {
+  return `${archiveOfPrefix}${snapshot}`;
+}
+
+/** Returns true if a snapshot is one of those that make up a backup. */
+export function isPartOf({ id }: Snapshot, backup: Backup): boolean {
+  return [backup.id, backup.files, backup.archive].some((prefix) => prefix !== undefined && id.startsWith(prefix));
 }
 
 /** Returns the finished backups among all snapshots, the oldest first. */
@@ -169,5 +182,6 @@ export function backupsIn(all: readonly Snapshot[]): readonly Backup[] {
       ...snapshot,
       isComplete: !snapshot.tags.includes(incompleteTag),
       files: snapshot.tags.find((tag) => tag.startsWith(filesOfPrefix))?.slice(filesOfPrefix.length),
+      archive: snapshot.tags.find((tag) => tag.startsWith(archiveOfPrefix))?.slice(archiveOfPrefix.length),
     }));
 }

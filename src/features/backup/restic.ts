@@ -3,7 +3,9 @@
 
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
-import { FarmError, WireError } from '../../base/errors.ts';
+import { Readable } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
+import { FarmError, hasCode, WireError } from '../../base/errors.ts';
 import { refuseHugeFile } from '../../base/files/read-input.ts';
 import { installCommand } from '../../base/installed/packages.ts';
 import { isObject, type JsonObject, readJson } from '../../base/json/read.ts';
@@ -21,11 +23,15 @@ export interface Repository {
   readonly cache: string | undefined;
 }
 
-interface ResticOptions {
+export interface ResticOptions {
   readonly cwd?: string;
   /** Directories that restic reads from their snapshots. */
   readonly frozen?: readonly Frozen[];
   readonly signal?: AbortSignal | undefined;
+  /** Yields the standard input. */
+  readonly input?: (() => Iterable<Buffer>) | undefined;
+  /** Reads the standard output, which then is not taken as lines. */
+  readonly readOutput?: (output: AsyncIterable<Buffer>) => Promise<void>;
   /** Receives each line not passed to `onMessage`. */
   readonly onLine?: (line: string) => void;
   /** Called for each JSON line that restic prints. */
@@ -47,6 +53,9 @@ interface ResticResult {
 
 /** A damaged repository can produce an error for every file. */
 const maxStderrLines = 100_000;
+
+/** The errors of writing to a program that has ended. */
+const closedCodes = ['EPIPE', 'ECONNRESET', 'ERR_STREAM_PREMATURE_CLOSE', 'ERR_STREAM_DESTROYED'];
 
 /** restic's exit status when some files were unreadable. */
 export const incompleteExitStatus = 3;
@@ -73,7 +82,7 @@ export async function restic(
 async function runRestic(
   { location, passwordFile, cache }: Repository,
   args: readonly string[],
-  { cwd, frozen = [], signal, onMessage, onLine }: ResticOptions,
+  { cwd, frozen = [], signal, input, readOutput, onMessage, onLine }: ResticOptions,
   tolerated: Tolerated,
 ): Promise<ResticResult> {
   const { RESTIC_PASSWORD, RESTIC_PASSWORD_COMMAND, RESTIC_PASSWORD_FILE, ...others } = process.env;
@@ -93,19 +102,34 @@ async function runRestic(
   const child = spawn('setpriv', ['--pdeathsig', 'INT', ...bindMountPrefix(frozen), 'restic', ...args], {
     cwd,
     env,
-    stdio: ['ignore', 'pipe', 'pipe'],
   });
   const stop = (): void => void child.kill('SIGINT');
   signal?.addEventListener('abort', stop, { once: true });
   const text: string[] = [];
   const stderrLines: string[] = [];
-  const output = createInterface({ input: child.stdout });
-  output.on('line', (line) => {
+  const onOutputLine = (line: string): void => {
     const message = onMessage === undefined ? undefined : messageOf(line);
     if (message !== undefined) onMessage?.(message);
     else if (onLine === undefined) text.push(line);
     else onLine(line);
-  });
+  };
+  if (readOutput === undefined) createInterface({ input: child.stdout }).on('line', onOutputLine);
+  /** The errors of `input` and `readOutput`. */
+  const ownErrors: unknown[] = [];
+  const streams = Promise.all([
+    // If restic does not read its input, its exit status says why.
+    input === undefined
+      ? child.stdin.end()
+      : pipeline(Readable.from(input(), { objectMode: false }), child.stdin).catch(
+          (error: unknown) => hasCode(error, closedCodes) || ownErrors.push(error),
+        ),
+    readOutput?.(child.stdout.iterator({ destroyOnReturn: false }))
+      .catch((error: unknown) => {
+        ownErrors.push(error);
+        if (!child.stdout.readableEnded) stop();
+      })
+      .finally(() => child.stdout.removeAllListeners('readable').resume()),
+  ]);
   createInterface({ input: child.stderr }).on(
     'line',
     (line) => stderrLines.length < maxStderrLines && stderrLines.push(line),
@@ -114,7 +138,11 @@ async function runRestic(
     child.on('error', reject);
     child.on('close', (code) => resolve(code ?? -1));
   }).finally(() => signal?.removeEventListener('abort', stop));
+  await streams;
   signal?.throwIfAborted();
+  // A `WireError` may only be the effect of restic's own failure.
+  const [ownError] = ownErrors;
+  if (ownError !== undefined && (status === 0 || !(ownError instanceof WireError))) throw ownError;
   const isTolerated = status === tolerated.status || stderrLines.some((line) => tolerated.stderr?.test(line) === true);
   if (status !== 0 && !isTolerated) throw failure(location, stderrLines, args);
   return { status, text: text.join('\n'), stderrLines };

@@ -4,15 +4,14 @@ import { chownSync, existsSync, lstatSync, readdirSync, renameSync, statSync } f
 import { basename, dirname, join, relative } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
 import { removeDefaultAcl } from '../../base/disk/system-calls.ts';
-import { FarmError, WireError } from '../../base/errors.ts';
+import { errorMessage, FarmError, hasCode, WireError } from '../../base/errors.ts';
 import { makeDirectory } from '../../base/files/make-directory.ts';
 import { refuseUnmounted } from '../../base/files/mounts.ts';
 import { makeOwnedDirectory } from '../../base/files/owner.ts';
-import { isBelow } from '../../base/files/paths.ts';
+import { isBelow, isWithin } from '../../base/files/paths.ts';
 import { refuseMounts } from '../../base/files/remove-tree.ts';
 import { readJson } from '../../base/json/read.ts';
 import { anyText, object, objectParser } from '../../base/json/schemas.ts';
-import { printable } from '../../base/printable.ts';
 import { run } from '../../base/processes.ts';
 import { configFile, heldDirectory, privateDirectory, stateDirectory } from '../../config/directory.ts';
 import { outerSharedPaths } from '../../config/disks/links.ts';
@@ -23,15 +22,15 @@ import { isHeld } from '../../roots/backup-hold.ts';
 import { installReplacement, removePrivate, replacementDirectory, wipePath } from '../../roots/private-directories.ts';
 import { runOnServerOrLocally } from '../../roots/server-lock.ts';
 import { skipIdsAfterRestore } from '../../vfs/private/skip-numbers.ts';
+import { archiveName } from './archive/format.ts';
+import { noSpaceCodes, unpackArchive } from './archive/unpack.ts';
 import { isInFilesSnapshot } from './back-up.ts';
 import { openExistingAncestor, openStage, pathExistsError } from './destination.ts';
 import { placeInArchive, requireSameOwners } from './former-owners.ts';
 import { digHoles } from './holes.ts';
-import { leftOutFile } from './last-backup.ts';
 import { copiesDirectory, installCopiedTargets } from './linked-parts.ts';
 import { lockOf, withLockedStage } from './locked-stage.ts';
-import { isOmissionWithin } from './omissions.ts';
-import { type Backup, leftOutTag, linkedTag } from './repository.ts';
+import { type Backup, linkedTag } from './repository.ts';
 import { type Repository, restic } from './restic.ts';
 import { installHeldFiles, prepareState } from './restored-state.ts';
 
@@ -66,6 +65,7 @@ async function restoreFarmThrough(options: RestoreSettings, stage: string, to: s
   if (backup.files !== undefined)
     errors.push(...(await unpack(options, backup.files, { stage, to }, 'restore images and shared files')));
   errors.push(...(await unpack(options, backup.id, { stage, to }, 'restore what nodes have written')));
+  errors.push(...(await restoreArchive(options, { stage, to })));
   options.onProgress('make the state ready');
   errors.push(...(await prepareState(stage)));
   const { uid, gid } = statSync(stateDirectory(stage));
@@ -98,6 +98,7 @@ export async function restorePath(
         errors.push(...(await unpack(options, options.backup.id, place, `restore ${path}`, [copiesDirectory('')])));
         installCopiedTargets(stage.path);
       }
+      if (isWithin(path, 'shared')) errors.push(...(await restoreArchive(options, place, path)));
       if (!entryExists(join(stage.path, path)))
         throw absent(options.backup, path, placeInArchive(farm.directory, path));
       if (to === join(farm.directory, path)) requireSameOwners(farm.directory, stage.path, path);
@@ -112,25 +113,6 @@ export async function restorePath(
   } finally {
     parent.close();
   }
-}
-
-/** Returns a message for each file that the backup has left out of the farm-relative `path`. */
-export async function leftOutOf(
-  { repository, backup, signal }: RestoreSettings,
-  path: string,
-): Promise<readonly string[]> {
-  if (!backup.tags.includes(leftOutTag)) return [];
-  const messages: string[] = [];
-  const onLine = (line: string): void => {
-    if (isOmissionWithin(line, printable(path))) messages.push(line);
-  };
-  try {
-    await restic(repository, ['dump', '--no-lock', backup.id, leftOutFile('/')], { signal, onLine });
-  } catch (error) {
-    if (!(error instanceof FarmError) || signal?.aborted) throw error;
-    messages.push(`some files, whose list cannot be read: ${error.message}`);
-  }
-  return messages;
 }
 
 function entryExists(path: string): boolean {
@@ -229,11 +211,7 @@ export async function unpack(
   // Otherwise files without an ACL would inherit the default ACL of the staging directory's parent.
   await removeDefaultAcl(stage);
   const included = paths.flatMap((path) => ['--include', `/${path.replace(/^\//, '').replace(/[\\*?[]/g, '\\$&')}`]);
-  const full = new FarmError(
-    'restore.full',
-    `there is no space left on the disk of ${to}; nothing has changed`,
-    'free some space and run it again',
-  );
+  const full = fullError(to);
   const { text: help } = await restic(repository, ['restore', '--help'], { signal });
   const keepsHoles = help.includes('--sparse');
   const args = ['restore', id, '--json', '--target', stage, ...(keepsHoles ? ['--sparse'] : []), ...included, ...flags];
@@ -246,6 +224,39 @@ export async function unpack(
   if (!keepsHoles) await digHoles(stage, signal);
   const errors = new Map(stderrLines.flatMap((line) => parseFileError(line)));
   return [...errors].map(([path, why]) => `${path.replace(stage, '')}: ${why}`);
+}
+
+/**
+ * Adds the files of the backup's archive to `stage`, or only those at the farm-relative `path`. It comes after every
+ * `unpack`, which may read the holes of all files in `stage`. Returns and throws as that does.
+ */
+export async function restoreArchive(
+  { repository, backup, onProgress, signal }: RestoreSettings,
+  { stage, to }: { readonly stage: string; readonly to: string },
+  path = '',
+): Promise<readonly string[]> {
+  if (backup.archive === undefined) return [];
+  onProgress('restore sparse files and long paths');
+  let errors: readonly string[] = [];
+  const readOutput = async (output: AsyncIterable<Buffer>): Promise<void> => {
+    errors = await unpackArchive(output, stage, path);
+  };
+  try {
+    await restic(repository, ['dump', '--no-lock', backup.archive, `/${archiveName}`], { signal, readOutput });
+    return errors;
+  } catch (error) {
+    if (hasCode(error, noSpaceCodes)) throw fullError(to);
+    if (!(error instanceof WireError) && !hasCode(error, ['backup.damaged', 'backup.failed'])) throw error;
+    return [`huge sparse files and very long paths: ${errorMessage(error)}`];
+  }
+}
+
+function fullError(to: string): FarmError {
+  return new FarmError(
+    'restore.full',
+    `there is no space left on the disk of ${to}; nothing has changed`,
+    'free some space and run it again',
+  );
 }
 
 const readFileError = objectParser(() => ({ item: anyText, error: object({ message: anyText }) }));

@@ -16,7 +16,7 @@ interface BackupSetting {
   readonly to: string | undefined;
   readonly passwordFile: string;
   readonly keep: KeepRules;
-  /** The total size up to which one owner's nearly empty sparse files are stored. */
+  /** The total size up to which one owner's nearly empty sparse files are read with their holes. */
   readonly maxSparseBytes: number;
 }
 

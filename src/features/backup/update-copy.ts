@@ -9,7 +9,7 @@ import { allSharedDirectory, backupDirectory } from '../../config/directory.ts';
 import { seenFile, sharedEntries } from './back-up.ts';
 import { compareInventories, missingCodes, readInventory, writeInventory } from './file-inventory.ts';
 import { type Repository, restic } from './restic.ts';
-import { type RestoreSettings, unpack } from './restore.ts';
+import { type RestoreSettings, restoreArchive, unpack } from './restore.ts';
 import { prepareState } from './restored-state.ts';
 
 /** Returns true if the installed restic can restore over an earlier restore. */
@@ -54,8 +54,9 @@ export async function updateCopy(options: RestoreSettings, copy: string): Promis
   if (backup.files !== undefined) {
     removeChangedFiles(realpathSync(copy));
     const unrestored = await unpack(options, backup.files, { ...place, flags: inPlace('--include') }, 'restore files');
-    // A user has made such a path during the backup. The next one leaves it out, and names it.
+    // A user has made such a path during the backup. The next one has it in its archive.
     for (const message of unrestored) if (!/^\/shared\/.*: file name too long$/s.test(message)) errors.push(message);
+    errors.push(...(await restoreArchive(options, place)));
   }
   if (errors.length === 0) errors.push(...(await prepareState(copy)));
   if (errors.length > 0) return errors;

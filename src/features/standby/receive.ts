@@ -12,7 +12,7 @@ import { standbyStore } from '../../config/directory.ts';
 import { takeLock } from '../../config/edit/config-lock.ts';
 import { isServed } from '../../config/edit/control-client.ts';
 import { cidrText } from '../../config/farm.ts';
-import { backupsIn, type Snapshot, snapshots } from '../backup/repository.ts';
+import { type Backup, backupsIn, isPartOf, type Snapshot, snapshots } from '../backup/repository.ts';
 import { restic } from '../backup/restic.ts';
 import { restoresInPlace, updateCopy } from '../backup/update-copy.ts';
 import { dropAddresses, onOwnNics, ownAddresses } from './addresses.ts';
@@ -150,14 +150,14 @@ async function update(store: StandbyStore, request: Request, time: number): Prom
       return term;
     });
     store.addresses.write({ addresses: request.addresses.map(cidrText) });
-    if (all.length > maxSnapshots) await forgetAllBut(store, all, [backup.id, backup.files ?? backup.id]);
+    if (all.length > maxSnapshots) await forgetAllBut(store, all, backup);
     return takenAs;
   } finally {
     rmSync(lock, { force: true });
   }
 }
 
-async function forgetAllBut(store: StandbyStore, all: readonly Snapshot[], kept: readonly string[]): Promise<void> {
-  const others = all.map(({ id }) => id).filter((id) => !kept.some((prefix) => id.startsWith(prefix)));
+async function forgetAllBut(store: StandbyStore, all: readonly Snapshot[], kept: Backup): Promise<void> {
+  const others = all.filter((snapshot) => !isPartOf(snapshot, kept)).map(({ id }) => id);
   await restic(store.repository, ['forget', '--quiet', '--prune', ...others]);
 }

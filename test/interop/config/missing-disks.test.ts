@@ -146,14 +146,17 @@ it('a farm without state, as git clones it, is told that it needs its key', () =
   expect(run('rm -r lab/state; farm serve')).toMatch(/the farm's key .*status 2$/s);
 });
 
-it('a restore names what its backup left out, and a disk that would hide its files', { timeout: 240_000 }, () => {
-  run(
-    'mkdir -p lab/shared/home/ann lab/shared/home/an; truncate -s 1T lab/shared/home/ann/giant; echo secret >password; farm backup --to usb --password-file password',
-  );
-  const whole = run('farm restore --from usb --password-file lab/state/backup-password --to new', 'new/shared');
-  expect(whole).toMatch(/left out:\s+shared.home.ann.giant.*new.shared, which would hide.*status 0$/s);
-  expect(run('farm restore /home/ann --from usb --to ann')).toMatch(/left out:\s+shared.home.ann.giant.*status 0$/s);
-  expect(run('farm restore /home/an --from usb --to an')).not.toContain('left out');
+it('a restore has a huge sparse file, and names a disk that would hide it', { timeout: 240_000 }, () => {
+  const backUp = /* sh */ `mkdir -p -m 750 lab/shared/home/ann; cd lab/shared/home/ann; echo data >giant; truncate -s 1T giant
+    chown 1500 . giant; cd "$OLDPWD"; echo secret >password; farm backup --to usb --password-file password`;
+  expect(run(backUp)).toMatch(/status 0$/);
+  const whole = run('farm restore --from usb --password-file password --to new', 'new/shared');
+  expect(whole).toMatch(/new.shared, which would hide.*status 0$/s);
+  expect(run('rm -r lab/shared/home/ann; farm restore /home/ann/giant --from usb')).toMatch(/status 0$/);
+  for (const farm of ['new', 'lab'])
+    expect(run(`cd ${farm}/shared/home/ann; stat -c '%u %a' .; stat -c '%u %s' giant; head -c 4 giant`)).toBe(
+      `1500 750\n1500 ${2 ** 40}\ndatastatus 0`,
+    );
 });
 
 it("a standby's refusal ends with its own advice", () => {

@@ -1,6 +1,6 @@
 // Restores one backup over another, as a standby does, and compares the result with the original.
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, symlinkSync, writeFileSync } from 'node:fs';
+import { existsSync, lstatSync, mkdirSync, mkdtempSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it, vi } from 'vitest';
@@ -8,7 +8,6 @@ import { systemClock } from '../../../src/base/clock.ts';
 import { removeTree } from '../../../src/base/files/remove-tree.ts';
 import { type BackupReport, backUp } from '../../../src/features/backup/back-up.ts';
 import { chooseBackup } from '../../../src/features/backup/choose.ts';
-import { backupFindings } from '../../../src/features/backup/last-backup.ts';
 import { backupSchema } from '../../../src/features/backup/settings.ts';
 import { removeCopy, updateCopy } from '../../../src/features/backup/update-copy.ts';
 import { fillAwkwardly } from '../../support/awkward-home.ts';
@@ -66,7 +65,7 @@ it('an updated copy equals the original, also after a power failure', { timeout:
 it.each([
   ["the system's", () => '/usr/bin'],
   ['a recent', recentRestic],
-])('nothing in a home stops a backup or its copy with %s restic', { timeout: 240_000 }, async (_, resticDirectory) => {
+])('a copy has all that a home can hold, with %s restic', { timeout: 240_000 }, async (_, resticDirectory) => {
   vi.stubEnv('PATH', `${resticDirectory()}:${process.env['PATH']}`);
   const real = mkdtempSync(join(top, 'awkward-'));
   const from = `${real}-link`;
@@ -75,20 +74,20 @@ it.each([
   for (const path of ['shared/home', 'state/swap-areas']) mkdirSync(join(from, path), { recursive: true });
   writeFileSync(repository.passwordFile, 'x');
   fillAwkwardly(join(from, 'shared/home'));
-  const { unread, changed, leftOut } = await update(from, to);
-  expect([unread, changed]).toEqual([[], []]);
-  expect(leftOut.map((line) => /too long|sparse/.exec(line)?.[0])).toEqual([
-    'too long',
-    'sparse',
-    'sparse',
-    'too long',
-  ]);
-  expect(backupFindings({ directory: from, backup: backupSchema.parse({}) }, Date.now())).toMatchObject([
-    { state: 'ok' },
-    { state: 'warn' },
-  ]);
-  const storable = /* sh */ `find . -maxdepth 14 ! -type s -size -2G -printf '%p %y %m\\n' | LC_ALL=C sort`;
-  expect(inHome(to, storable)).toBe(inHome(from, storable));
+  const disk = /* sh */ `setfacl -d -m u:1234:rwx .; ln giant twin; setfacl -m u:1235:r giant; ln -s "$(printf '\\377')" raw
+    echo end | dd of=giant bs=1G seek=1000 conv=notrunc status=none; chown 1500:1501 giant`;
+  inHome(from, disk);
+  writeFileSync(`${real}.yaml`, 'linked');
+  symlinkSync(`${real}.yaml`, join(from, 'farm.yaml'));
+  const everything = /* sh */ `find . ! -type s -printf '%d %f %y %m %U %G %n %T@ %l\\n' | LC_ALL=C sort; getfacl -n giant*
+    find . -name f -execdir cat {} +; stat -c %s giant*; head -c 4 giant; dd if=twin bs=4 skip=250G count=1 status=none`;
+  // The second update finds the files of the first.
+  for (const change of ['', 'printf next | dd of=giant conv=notrunc status=none']) {
+    inHome(from, change);
+    expect(await update(from, to)).toMatchObject({ unread: [], changed: [] });
+    expect(inHome(to, everything)).toBe(inHome(from, everything));
+    expect(lstatSync(join(to, 'farm.yaml')).isFile()).toBe(true);
+  }
   expect(existsSync(join(to, 'state/swap-areas'))).toBe(false);
   removeCopy(to);
 });

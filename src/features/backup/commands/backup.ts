@@ -12,7 +12,7 @@ import { report } from '../../../cli/report.ts';
 import { sizeText, table } from '../../../cli/text.ts';
 import { promptPassword } from '../../../cli/users/password-choice.ts';
 import { loadFarm } from '../../../config/config.ts';
-import { type BackupReport, backUp } from '../back-up.ts';
+import { backUp } from '../back-up.ts';
 import { isNewPlace } from '../last-backup.ts';
 import { choosePasswordHint, isPasswordKnown, preparePassword } from '../password.ts';
 import { prune } from '../prune.ts';
@@ -88,7 +88,6 @@ async function makeBackup(
       made.changed,
       progress.done,
     );
-    printLeftOut(made, progress.done);
     for (const { path, target } of made.keptLinks)
       progress.done(printable(`${path} is stored as a symlink: ${target} is not in the backup`));
     for (const path of made.empty)
@@ -129,15 +128,11 @@ function askPassword(reason: string): Promise<string> {
 
 const maxShownPaths = 20;
 
-function printPaths(heading: string, paths: readonly string[], print: (line: string) => void): void {
+export function printPaths(heading: string, paths: readonly string[], print: (line: string) => void): void {
   if (paths.length === 0) return;
   print(heading);
   for (const path of paths.slice(0, maxShownPaths)) print(`  ${printable(path)}`);
   if (paths.length > maxShownPaths) print(`  and ${paths.length - maxShownPaths} more`);
-}
-
-export function printLeftOut({ leftOut }: Pick<BackupReport, 'leftOut'>, print: (line: string) => void): void {
-  printPaths('warning: these files are left out:', leftOut, print);
 }
 
 async function showList(directory: string, { to, json }: { to?: string; json?: boolean }): Promise<void> {

@@ -15,11 +15,11 @@ import { promptPassword } from '../../../cli/users/password-choice.ts';
 import { loadFarm } from '../../../config/config.ts';
 import { hostLabelPattern } from '../../../config/farm.ts';
 import { chooseBackup } from '../choose.ts';
+import { leftOutOf } from '../left-out.ts';
 import { withPasswordFile } from '../password.ts';
 import { locationOf, repositoryOf, resolveLocation } from '../repository.ts';
 import type { Repository } from '../restic.ts';
 import {
-  leftOutOf,
   type RestoreSettings,
   restoreDestination,
   restoreFarm,
@@ -27,7 +27,7 @@ import {
   restorePath,
   timeText,
 } from '../restore.ts';
-import { printLeftOut } from './backup.ts';
+import { printPaths } from './backup.ts';
 
 interface RestoreOptions {
   readonly from?: string;
@@ -127,7 +127,7 @@ async function restoreWhole(options: RestoreOptions, command: RestoreCommand): P
 }
 
 async function warnOfLeftOut(context: RestoreSettings, path: string): Promise<void> {
-  printLeftOut({ leftOut: await leftOutOf(context, path) }, console.log);
+  printPaths('warning: these files are left out:', await leftOutOf(context, path), console.log);
 }
 
 /** Selects the backup and restores with progress output. Throws `restore.damaged` if the result is incomplete. */

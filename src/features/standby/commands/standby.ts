@@ -22,8 +22,7 @@ import { standbyStore } from '../../../config/directory.ts';
 import { cidrText, type Farm } from '../../../config/farm.ts';
 import type { Feature } from '../../../feature.ts';
 import { installUnits, namesFarm, runSystemctl, unitsDirectory } from '../../../host/systemd/unit-install.ts';
-import { printLeftOut } from '../../backup/commands/backup.ts';
-import { leftOutFile } from '../../backup/last-backup.ts';
+import { leftOutFile } from '../../backup/left-out.ts';
 import { timeText } from '../../backup/restore.ts';
 import { dropAddresses } from '../addresses.ts';
 import { maxCopyAgeMs, standbyFinding } from '../findings.ts';
@@ -133,7 +132,6 @@ async function sync(directory: string, first?: (options: SyncOptions) => Promise
     const report = await syncStandby(options);
     const { files, totalBytes, addedBytes, keptLinks } = report;
     progress.done(`the standby has ${files} files, ${sizeText(totalBytes)}; its copy grew by ${sizeText(addedBytes)}`);
-    printLeftOut(report, progress.done);
     for (const { path, target } of keptLinks)
       progress.done(printable(`${path} is copied as a symlink: the standby needs its own ${target}`));
   } finally {
