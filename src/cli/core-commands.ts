@@ -168,6 +168,12 @@ export const coreCommands: Readonly<Record<string, CommandEntry>> = {
     affectsConflicts: ['replace-keys'],
     load: async () => (await import('./server/replace-keys.ts')).replaceKeysCommand,
   },
+  'accept-loss': {
+    group: 'SERVER',
+    summary: 'use a replaced directory that lacks files',
+    needs: {},
+    load: async () => (await import('./server/accept-loss.ts')).acceptLossCommand,
+  },
   nginx: {
     group: 'SERVER',
     summary: 'generate a configuration for nginx',

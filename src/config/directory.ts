@@ -86,6 +86,11 @@ export function nodeLogsDirectory(farm: string): string {
   return join(stateDirectory(farm), 'node-logs');
 }
 
+/** The records of replaced directories that lack files. */
+export function outdatedDirectory(farm: string): string {
+  return join(stateDirectory(farm), 'outdated');
+}
+
 /** State of `farm backup`. */
 export function backupDirectory(farm: string): string {
   return join(stateDirectory(farm), 'backup');

@@ -5,10 +5,13 @@ import { diskOf } from '../base/disk/disk-queue.ts';
 import { outsideCall } from '../base/disk/waiting-call.ts';
 import { FarmError, unlessGone } from '../base/errors.ts';
 import { examined } from '../base/files/mounts.ts';
+import { isWithin } from '../base/files/paths.ts';
 import type { Log } from '../base/log.ts';
 import { imagesDirectory, privateDirectory, stateDirectory } from '../config/directory.ts';
 import type { Obstacle } from '../config/disks/obstacle.ts';
 import { HeldDirectory } from '../config/disks/replaced/held-directory.ts';
+import { OutdatedError, outdatedCopies } from '../config/disks/replaced/outdated.ts';
+import { OutdatedRecorder } from '../config/disks/replaced/outdated-recorder.ts';
 import { RepeatedLook } from '../config/disks/replaced/repeated-look.ts';
 import { ReplacementLog, replacementObstacles } from '../config/disks/replaced/replacement-text.ts';
 import { firstSharedOwner } from '../config/shared.ts';
@@ -42,6 +45,9 @@ export class PrivatePlaces {
   private readonly trees = new Map<string, TreePlace>();
   /** Replaced directories whose successors are complete. */
   private readonly superseded = new WeakSet<HeldDirectory>();
+  private readonly recorders = new WeakMap<HeldDirectory, OutdatedRecorder>();
+  /** The outdated copies of private trees that were there when this process started, as after a crash of the last. */
+  private outdated: readonly OutdatedError[];
   private readonly looks: RepeatedLook;
   private readonly log: ReplacementLog;
   private readonly waiting: (() => void)[] = [];
@@ -52,6 +58,7 @@ export class PrivatePlaces {
     this.state = new HeldDirectory(stateDirectory(live.directory));
     this.allTrees = new HeldDirectory(dirname(privateDirectory(live.directory, 'n')));
     this.images = unlessGone(() => new HeldDirectory(imagesDirectory(live.directory)));
+    this.outdated = outdatedTrees(live.directory);
     this.log = new ReplacementLog(log);
     this.looks = new RepeatedLook((signal) => this.look(signal), log);
     views.untilInPlace = () =>
@@ -98,7 +105,9 @@ export class PrivatePlaces {
   }
 
   private get wereTreesInPlace(): boolean {
-    return this.state.replacement === undefined && this.allTrees.replacement === undefined;
+    return (
+      this.state.replacement === undefined && this.allTrees.replacement === undefined && this.outdated.length === 0
+    );
   }
 
   private areTreesInPlace(): boolean {
@@ -121,7 +130,7 @@ export class PrivatePlaces {
   private placeOf(name: string, tree: Tree): TreePlace {
     const known = this.trees.get(name);
     if (known?.tree === tree) return known;
-    void known?.directory.close();
+    if (known !== undefined) void this.release(known.directory);
     const directory = withTreeErrors(() => new HeldDirectory(privateDirectory(this.options.live.directory, name)));
     const queue = directory.isRemote ? diskOf(directory.path) : undefined;
     const requireInPlace = (_id: ObjectId, moment: 'before' | 'after'): Eventually<void> => {
@@ -142,19 +151,46 @@ export class PrivatePlaces {
   }
 
   private async look(signal: AbortSignal): Promise<void> {
-    const { views, serves } = this.options;
-    for (const [name, { tree, directory }] of this.trees) {
-      if (views.openTree(name) === tree) continue;
-      this.trees.delete(name);
-      await directory.close();
-    }
+    if (this.outdated.length > 0) return this.followOutdated();
+    await this.releaseClosedTrees();
     // `farm serve` reports that, since its own journals are there too.
-    if (!(await this.state.isInPlace())) return;
-    if (!(await this.follow(this.allTrees, signal, serves))) return;
+    if (!(await this.state.isInPlace())) return await this.recorderOf(this.allTrees).update(signal);
+    if (!(await this.follow(this.allTrees, signal, this.options.serves))) return;
     for (const go of this.waiting.splice(0)) go();
     for (const directory of this.treeDirectories())
       if (directory.replacement !== undefined) await this.follow(directory, signal);
     if (this.images !== undefined) await this.follow(this.images, signal);
+  }
+
+  /** The directories that this process holds may be the outdated ones, so it starts afresh to go on. */
+  private followOutdated(): void {
+    const outdated = outdatedTrees(this.options.live.directory);
+    if (outdated.length > 0) this.outdated = outdated;
+    else {
+      this.looks.stop();
+      this.options.restart();
+    }
+  }
+
+  private async releaseClosedTrees(): Promise<void> {
+    for (const [name, { tree, directory }] of this.trees) {
+      if (this.options.views.openTree(name) === tree) continue;
+      this.trees.delete(name);
+      await this.release(directory);
+    }
+  }
+
+  private release(directory: HeldDirectory): Promise<void> {
+    this.recorders.get(directory)?.forget();
+    return directory.close();
+  }
+
+  private recorderOf(directory: HeldDirectory): OutdatedRecorder {
+    const { live, serves, log } = this.options;
+    const includes = directory === this.allTrees ? serves : undefined;
+    const mayVanish = directory !== this.allTrees && directory !== this.images;
+    const make = () => new OutdatedRecorder({ farm: live.directory, directory, includes, mayVanish, log });
+    return this.recorders.getOrInsertComputed(directory, make);
   }
 
   /** Returns true if the directory is in place. Restarts the process if another has superseded it. */
@@ -164,8 +200,15 @@ export class PrivatePlaces {
     includes?: (name: string) => boolean,
   ): Promise<boolean> {
     const isInPlace = await directory.isInPlace();
-    if (!isInPlace && (await directory.isSuperseded({ includes, signal }))) this.superseded.add(directory);
-    else this.superseded.delete(directory);
+    const recorder = this.recorderOf(directory);
+    await recorder.note();
+    if (!isInPlace && (await directory.isSuperseded({ includes, signal }))) {
+      this.superseded.add(directory);
+      recorder.noteComplete();
+    } else {
+      this.superseded.delete(directory);
+      await recorder.examine(signal);
+    }
     if (this.superseded.has(directory) && (await this.mayRestart()) && !signal.aborted) {
       this.looks.stop();
       this.log.adopted(directory);
@@ -189,6 +232,13 @@ export class PrivatePlaces {
 
   obstacles(): readonly Obstacle[] {
     if (this.state.replacement !== undefined) return [];
+    if (this.outdated.length > 0)
+      return this.outdated.map(({ message, hint = '', anonymousHint }) => ({
+        check: 'disks',
+        message,
+        hint,
+        anonymous: { message, hint: anonymousHint },
+      }));
     const trees = this.allTrees.replacement === undefined ? this.treeDirectories() : [this.allTrees];
     return [...trees, ...(this.images === undefined ? [] : [this.images])].flatMap((each) => this.obstaclesOf(each));
   }
@@ -196,4 +246,19 @@ export class PrivatePlaces {
   stop(): void {
     this.looks.stop();
   }
+
+  /** Records for the next process what has been replaced. Call it once no node can write. */
+  async recordReplacements(): Promise<void> {
+    if (this.outdated.length > 0) return;
+    await this.releaseClosedTrees();
+    const trees = (await this.allTrees.isInPlace()) ? this.treeDirectories() : [];
+    const directories = [this.allTrees, ...trees, ...(this.images === undefined ? [] : [this.images])];
+    await Promise.all(directories.map((directory) => this.recorderOf(directory).update()));
+  }
+}
+
+function outdatedTrees(farm: string): readonly OutdatedError[] {
+  return outdatedCopies(farm)
+    .filter(({ path }) => isWithin(path, dirname(privateDirectory('', 'n'))))
+    .map((copy) => new OutdatedError(copy));
 }

@@ -10,6 +10,7 @@ import type { Log } from '../base/log.ts';
 import { shellWord } from '../base/shell.ts';
 import type { Obstacle, ObstacleText } from '../config/disks/obstacle.ts';
 import type { HeldDirectory } from '../config/disks/replaced/held-directory.ts';
+import { OutdatedRecorder } from '../config/disks/replaced/outdated-recorder.ts';
 import { RepeatedLook } from '../config/disks/replaced/repeated-look.ts';
 import { ReplacementLog, replacementObstacles } from '../config/disks/replaced/replacement-text.ts';
 import type { DiskTree } from '../vfs/disk/disk-tree.ts';
@@ -36,6 +37,7 @@ export class SharedPlace {
   private readonly options: SharedPlaceOptions;
   private readonly looks: RepeatedLook;
   private readonly log: ReplacementLog;
+  private readonly recorder: OutdatedRecorder;
   private readonly realPath: string;
   /** Mount points inside the tree that are meant to be there. */
   private readonly expectedPoints: readonly string[];
@@ -46,6 +48,7 @@ export class SharedPlace {
     this.realPath = realpathSync(options.directory.path);
     this.expectedPoints = [...mountPoints(), ...fstabPoints()].filter((point) => isBelow(point, this.realPath));
     this.log = new ReplacementLog(options.log);
+    this.recorder = new OutdatedRecorder(options);
     this.looks = new RepeatedLook((signal) => this.look(signal), options.log);
   }
 
@@ -98,7 +101,9 @@ export class SharedPlace {
   private async look(signal: AbortSignal): Promise<void> {
     const { directory, tree, release, adopt } = this.options;
     this.newPoints = this.pointsInside().filter((point) => !this.expectedPoints.includes(point));
-    if (!(await directory.isInPlace())) {
+    const isInPlace = await directory.isInPlace();
+    await this.recorder.note();
+    if (!isInPlace) {
       const identities = new Map<Identity, Identity>();
       const split = new Set<Identity>();
       const onMatch = (original: BigIntStats, copy: BigIntStats): void => {
@@ -112,6 +117,8 @@ export class SharedPlace {
       // A handle does not tell by which of its hard links a file was opened, so it goes stale if they are separate now.
       for (const identity of split) identities.delete(identity);
       if (signal.aborted) return;
+      if (isSuperseded) this.recorder.noteComplete();
+      else await this.recorder.examine(signal);
       if (isSuperseded && (await adopt(identities))) return this.log.adopted(directory);
       if (isSuperseded) directory.replacement = { kind: 'absent' };
       if (directory.replacement?.kind === 'failed' && directory.ownPath !== undefined && directory.isUnmounted()) {
@@ -145,6 +152,7 @@ export class SharedPlace {
 
   async close(): Promise<void> {
     this.looks.stop();
+    if (this.options.directory.ownPath !== undefined) await this.recorder.update();
     await this.options.directory.close();
   }
 }

@@ -13,6 +13,7 @@ import { bareMountPoints, diskHolding, missingDisks, requireOwnDisks } from '../
 import type { Obstacle } from '../config/disks/obstacle.ts';
 import { identityAt } from '../config/disks/records.ts';
 import { HeldDirectory } from '../config/disks/replaced/held-directory.ts';
+import { OutdatedError } from '../config/disks/replaced/outdated.ts';
 import { type Farm, nfsdPaths } from '../config/farm.ts';
 import { asyncPaths, type SharedPath } from '../config/shared.ts';
 import type { ServedTree } from '../protocols/nfs/exports.ts';
@@ -121,6 +122,7 @@ export class SharedTrees {
       this.forgetFailure(path);
     } catch (error) {
       this.noteFailure(path, image, error);
+      if (error instanceof OutdatedError) throw replacedError(path);
       throw new TreeError('IO', errorMessage(error), error);
     }
   }
@@ -138,7 +140,9 @@ export class SharedTrees {
     };
     // A new failure is noted like this one.
     const retry = setTimeout(() => void Promise.allSettled([this.work.run(path, reopen)]), retryIntervalMs).unref();
-    this.failed.set(path, { retry, obstacle: { check: 'disks', message: `nodes cannot use ${path}: ${error}`, hint } });
+    const message = `nodes cannot use ${path}: ${error}`;
+    const anonymous = cause instanceof OutdatedError ? { message, hint: cause.anonymousHint } : undefined;
+    this.failed.set(path, { retry, obstacle: { check: 'disks', message, hint, anonymous } });
   }
 
   private forgetFailure(path: string): void {

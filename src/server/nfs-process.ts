@@ -178,6 +178,7 @@ async function start({
     await locks?.close();
     relay.refuse();
     for (const other of others) other.close();
+    await places.recordReplacements();
     // Private trees have synced all that they have confirmed, and closing them would write into the new directory.
     await (places.isReplaced ? views.shared.close() : views.close());
     await doneCalls.close();

@@ -15,6 +15,7 @@ import type { IsMountPoint } from '../../vfs/disk/object.ts';
 import { nodeLogsDirectory, swapDirectory } from '../directory.ts';
 import type { Farm } from '../farm.ts';
 import { identityAt, isEmpty, mountRecord, readRecords, recordsPath, writeRecords } from './records.ts';
+import { OutdatedError, outdatedCopies } from './replaced/outdated.ts';
 
 /** Returns the farm-relative directories that the server uses. */
 export function servedParts({ profiles }: Pick<Farm, 'profiles'>): readonly string[] {
@@ -23,7 +24,7 @@ export function servedParts({ profiles }: Pick<Farm, 'profiles'>): readonly stri
 }
 
 export interface MissingDisk {
-  /** The mount point, or the symlink that leads to it. */
+  /** The mount point, the symlink that leads to it, or an outdated copy. */
   readonly path: string;
   /** Has the code `disk.missing`. */
   readonly error: FarmError;
@@ -47,6 +48,9 @@ export function missingDisks(directory: string, parts: readonly string[]): reado
       identityAt(path) !== identity,
   );
   const hint = `mount the disk; to go on without its files, delete ${recordsPath(top)}`;
+  const outdated = outdatedCopies(top)
+    .map((copy) => ({ path: truePath(join(top, copy.path)), error: new OutdatedError(copy) }))
+    .filter(({ path }) => places.some((place) => isWithin(place, path) || isWithin(path, place)));
   return [
     ...listed.map((path) => ({ path, error: unmountedError(path) })),
     ...remembered.map(({ path }) => {
@@ -54,6 +58,7 @@ export function missingDisks(directory: string, parts: readonly string[]): reado
       return { path, error: new FarmError('disk.missing', `${path} ${contents}, but a disk was mounted there`, hint) };
     }),
     ...[...new Set(parts.flatMap(withParents))].flatMap((path) => brokenLink(join(top, path)) ?? []),
+    ...outdated,
   ];
 }
 

@@ -17,6 +17,7 @@ import {
   backupHolder,
   heldDirectory,
   nodeLogsDirectory,
+  outdatedDirectory,
   sharedDirectory,
   standbyStore,
   standbySyncLock,
@@ -280,6 +281,7 @@ async function backUpState(options: BackupOptions, sources: Sources, tags: reado
     ...['batch/bin', 'batch/run', 'state/batch/lock', 'state/batch/troubles.json'].map((path) => join(directory, path)),
     ...['cache', 'lock', 'holder', 'last', 'incomplete', 'places', disksFile].map((name) => join(own, name)),
     standbySyncLock(directory),
+    outdatedDirectory(directory),
     swapDirectory(directory),
     nodeLogsDirectory(directory),
   ];

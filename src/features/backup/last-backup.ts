@@ -85,7 +85,7 @@ export function backupFindings(farm: BackedUpFarm, now: number, unitsDirectory?:
 
 function passwordFindings(farm: BackedUpFarm): readonly Finding[] {
   if (!existsSync(farm.backup.passwordFile) || isPasswordKnown(farm)) return [];
-  const message = 'the only password of the backups is in the farm, and would be lost with it';
+  const message = 'the only backup password is in the farm, and would be lost with it';
   return [{ check, state: 'warn', message, hint: choosePasswordHint }];
 }
 

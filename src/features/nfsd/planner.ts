@@ -10,6 +10,7 @@ import type { Service } from '../../base/service.ts';
 import { sharedDirectory } from '../../config/directory.ts';
 import type { Obstacle } from '../../config/disks/obstacle.ts';
 import { HeldDirectory } from '../../config/disks/replaced/held-directory.ts';
+import { OutdatedRecorder } from '../../config/disks/replaced/outdated-recorder.ts';
 import { RepeatedLook } from '../../config/disks/replaced/repeated-look.ts';
 import { copyCommand, ReplacementLog } from '../../config/disks/replaced/replacement-text.ts';
 import { type Farm, nfsdPaths } from '../../config/farm.ts';
@@ -85,7 +86,10 @@ export class Planner implements Service {
   private errors: readonly string[] = [];
   /** Paths that have passed the checks. nfsd stays on their disks, whatever happens to the mount points. */
   private readonly ready = new Map<string, HeldDirectory>();
+  private readonly recorders = new WeakMap<HeldDirectory, OutdatedRecorder>();
   private readonly looks: RepeatedLook;
+  /** A comparison can take long, and must not delay the withdrawal of another path. */
+  private readonly recordings: RepeatedLook;
   private readonly replacements: ReplacementLog;
   private timer: NodeJS.Timeout | undefined;
   private isClosed = false;
@@ -95,6 +99,7 @@ export class Planner implements Service {
     this.log = log;
     this.replacements = new ReplacementLog(log);
     this.looks = new RepeatedLook(() => this.look(), log);
+    this.recordings = new RepeatedLook((signal) => this.record(signal), log);
   }
 
   get obstacles(): readonly Obstacle[] {
@@ -110,6 +115,19 @@ export class Planner implements Service {
     }
   }
 
+  private async record(signal: AbortSignal): Promise<void> {
+    for (const directory of this.ready.values()) {
+      const recorder = this.recorderOf(directory);
+      await recorder.note();
+      await recorder.examine(signal);
+    }
+  }
+
+  private recorderOf(directory: HeldDirectory): OutdatedRecorder {
+    const make = () => new OutdatedRecorder({ farm: this.live.directory, directory, log: this.log });
+    return this.recorders.getOrInsertComputed(directory, make);
+  }
+
   /** Call this only when no NFS process of an earlier server is left. */
   start(): Promise<void> {
     this.live.onPublish(() => this.updates.schedule());
@@ -121,6 +139,7 @@ export class Planner implements Service {
     this.isClosed = true;
     clearTimeout(this.timer);
     this.looks.stop();
+    this.recordings.stop();
     await this.updates.done;
     await Promise.all([...this.ready].map(([path, directory]) => this.release(path, directory)));
   }
@@ -133,6 +152,7 @@ export class Planner implements Service {
         const hint = 'look for the cause with dmesg, and have users check what they saved last';
         this.log('error', 'shared.unsynced', { path, error: errorMessage(error), hint });
       });
+    await this.recorderOf(directory).update();
     await directory.close();
   }
 

@@ -45,6 +45,7 @@ const elsewhere: readonly (readonly [RegExp, string])[] = [
     /^farm (-C \S+ )?(backup|restore|verify|unit --backup|serve)\b/,
     'needs another disk: test/interop/features/backup/backup.test.ts',
   ],
+  [/^farm accept-loss/, 'needs a replaced directory: test/interop/config/replaced-disks.test.ts'],
   [/^farm -C \S+ standby\b/, 'needs two machines: test/interop/features/standby/standby.test.ts'],
   [/^farm -C \S+ (unit --ha|doctor)\b/, 'needs two servers: test/long/failover.test.ts'],
   [/^farm private (diff|wipe) n1/, 'needs what a node has written: test/interop/vfs/private-sync.test.ts'],

@@ -108,6 +108,30 @@ describe('a shared path', () => {
     ]);
   });
 
+  it('does not take an older copy after a restart, until it has all files or their loss is accepted', async () => {
+    await farm.serve();
+    const file = await saveThesis('/home');
+    const restartOnOlderCopy = async (name: string): Promise<void> => {
+      await farm.sh(`cd lab/shared; cp -a home older; mkdir home/${name}; echo text >home/${name}/newest
+        mv home ../../${name}; mv older home`);
+      await farm.stop();
+      await farm.serve();
+      await expect.poll(() => write(file, 'wrong'), soon).toBe(JUKEBOX);
+      expect((await farm.problem(/shared\/home was replaced/))?.hint).toContain(`${name}/newest`);
+    };
+    await restartOnOlderCopy('bob');
+    expect(await farm.sh('curl -s --noproxy "*" http://10.11.0.1/status')).not.toContain('newest');
+    await farm.sh('mkdir lab/shared/home/bob');
+    expect(await farm.sh('farm doctor || true')).toContain('it lacks bob/newest;');
+    await farm.sh('cp -a bob/bob/newest lab/shared/home/bob');
+    await farm.expectNoProblems();
+
+    await restartOnOlderCopy('eve');
+    expect(await farm.sh('farm accept-loss shared/home')).toContain('  eve/newest');
+    await farm.expectNoProblems();
+    expect([(await farm.nfs.mount('/home')).status, await farm.sh(thesis)]).toEqual([OK, 'first']);
+  });
+
   it('waits while its disk is unmounted or has failed, and goes on when that is back', async () => {
     await farm.sh('disk homes; umount homes; mount -o loop homes.img lab/shared/home');
     await farm.serve();
@@ -156,8 +180,10 @@ describe('a private tree', () => {
       expect(await write(file, 'later')).toBe(OK);
       await farm.sh(`mount --bind older lab/${part}`);
       expect(await write(file, 'wrong')).toBe(JUKEBOX);
-      await expect(farm.sh('farm private wipe n1 --yes --force')).rejects.toThrow(/could not carry out|is mounted on/);
-      await expect(farm.sh('farm private revert n1 /etc')).rejects.toThrow(/was replaced; see farm status/);
+      await expect(farm.sh('farm private wipe n1 --yes --force')).rejects.toThrow(
+        /could not carry out|is mounted on|was replaced/,
+      );
+      await expect(farm.sh('farm private revert n1 /etc')).rejects.toThrow(/was replaced/);
       await followHint(new RegExp(`^${part} was replaced .* lacks `));
       await expect.poll(() => read(file), soon).toBe('later');
       await writeUntilDone(file, 'final');
@@ -165,6 +191,19 @@ describe('a private tree', () => {
       expect(await farm.sh('grep -rl final older')).toMatch(/content/);
     },
   );
+
+  it.each(['state', 'state/private/n1'])('keeps the server from starting on an older copy of %s', async (part) => {
+    await farm.serve();
+    const file = await saveThesis(farm.bootPath);
+    await farm.sh(`cp -a lab/${part} older`);
+    expect(await write(file, 'later')).toBe(OK);
+    await farm.sh(`mount --bind older lab/${part}`);
+    await farm.stop();
+    await expect(farm.sh('farm serve --only nfs')).rejects.toThrow(/farm accept-loss state\/private/);
+    await farm.sh(`umount lab/${part}`);
+    await farm.serve();
+    expect(await read(file)).toBe('later');
+  });
 
   it('goes on when its disk has failed and returns as another device', async () => {
     await farm.sh('disk trees; umount trees; mount -o loop trees.img lab/state/private');

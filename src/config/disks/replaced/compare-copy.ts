@@ -15,23 +15,39 @@ export interface Comparison {
   readonly signal: AbortSignal;
 }
 
+export interface Difference {
+  /** A byte string that begins with a slash. */
+  readonly path: string;
+  /** True for a directory of the original whose entries are unknown. */
+  readonly isUnread: boolean;
+}
+
 /**
- * Returns the first path that the copy lacks, has in another version, or that cannot be read; undefined if there is none.
- * Paths are byte strings that begin with a slash. Further files in the copy do not count.
+ * Yields the paths that the copy lacks, has in another version, or that cannot be read; after an abort, any path.
+ * Further files in the copy do not count.
  */
-export async function firstDifference(comparison: Comparison): Promise<string | undefined> {
+export async function* differences(comparison: Comparison): AsyncGenerator<Difference> {
+  const isIncluded = (name: string): boolean => name !== 'lost+found' && comparison.includes?.(name) !== false;
   const directories = [''];
   for (let directory = directories.pop(); directory !== undefined; directory = directories.pop()) {
     const names = await orUndefined(readdir(below(comparison.original, directory), 'latin1'));
-    if (names === undefined) return directory || '/';
-    for (const name of names) {
-      if (directory === '' && (name === 'lost+found' || comparison.includes?.(name) === false)) continue;
+    if (names === undefined) yield { path: directory || '/', isUnread: true };
+    for (const name of (names ?? []).filter((each) => directory !== '' || isIncluded(each))) {
       const path = `${directory}/${name}`;
       const outcome = await compareEntry(comparison, path);
-      if (outcome === 'differs' || comparison.signal.aborted) return path;
-      if (outcome === 'directory') directories.push(path);
+      if (outcome === 'differs' || comparison.signal.aborted) yield { path, isUnread: false };
+      if (outcome === 'directory' || (outcome === 'differs' && (await isDirectory(comparison.original, path))))
+        directories.push(path);
     }
   }
+}
+
+async function isDirectory(top: string, path: string): Promise<boolean> {
+  return (await orUndefined(lstat(below(top, path))))?.isDirectory() === true;
+}
+
+export async function firstDifference(comparison: Comparison): Promise<string | undefined> {
+  for await (const { path } of differences(comparison)) return path;
   return undefined;
 }
 
@@ -52,20 +68,23 @@ export async function compareEntry(comparison: Comparison, path: string): Promis
   return original.isDirectory() ? 'directory' : 'same';
 }
 
-function isSameVersion(original: BigIntStats, copy: BigIntStats): boolean {
+export function isSameVersion(
+  original: Pick<BigIntStats, 'mode' | 'uid' | 'gid' | 'size' | 'mtimeNs'>,
+  copy: BigIntStats,
+): boolean {
   if (original.mode !== copy.mode || original.uid !== copy.uid || original.gid !== copy.gid) return false;
-  if (!original.isFile()) return true;
+  if (!copy.isFile()) return true;
   // tar keeps only seconds, and other programs only microseconds.
   const unitNs = copy.mtimeNs % 1_000_000_000n === 0n ? 1_000_000_000n : 1000n;
   return original.size === copy.size && original.mtimeNs / unitNs === copy.mtimeNs / unitNs;
 }
 
-function below(top: string, path: string): Buffer {
+export function below(top: string, path: string): Buffer {
   return Buffer.concat([Buffer.from(top), Buffer.from(path, 'latin1')]);
 }
 
 /** The caller takes a system error for a difference. */
-function orUndefined<Result>(call: Promise<Result>): Promise<Result | undefined> {
+export function orUndefined<Result>(call: Promise<Result>): Promise<Result | undefined> {
   return call.catch((error: unknown) => {
     if (systemCode(error) === undefined) throw error;
     return undefined;

@@ -18,7 +18,7 @@ import { isRemoteStorage } from '../../../base/disk/remote-storage.ts';
 import { hasCode, systemCode, unlessError } from '../../../base/errors.ts';
 import { O_PATH } from '../../../vfs/disk/descriptors.ts';
 import { identityOf } from '../../../vfs/disk/object.ts';
-import { type Comparison, compareEntry, firstDifference } from './compare-copy.ts';
+import { below, type Comparison, compareEntry, firstDifference } from './compare-copy.ts';
 
 /** Why the server does not use what is at the path now. */
 export type Replacement =
@@ -52,6 +52,10 @@ export class HeldDirectory {
       throw error;
     }
     this.fd = fd;
+  }
+
+  get identity(): string {
+    return identityOf(this.held);
   }
 
   /** Leads to the directory that is held, also from other processes. Undefined after `close`. */
@@ -114,13 +118,19 @@ export class HeldDirectory {
     return ownPath === undefined || ['errors', 'read-only'].includes(await tryWriting(ownPath));
   }
 
+  /** Compares this directory with what is at its path. Undefined after `close`. */
+  comparison(options: Pick<Comparison, 'includes' | 'onMatch' | 'signal'>): Comparison | undefined {
+    const original = this.ownPath;
+    return original === undefined ? undefined : { ...options, original, copy: this.path, device: this.held.dev };
+  }
+
   private async difference(options: Pick<Comparison, 'includes' | 'onMatch' | 'signal'>): Promise<string | undefined> {
-    const { ownPath, replacement } = this;
-    if (ownPath === undefined) return '/';
-    const comparison = { ...options, original: ownPath, copy: this.path, device: this.held.dev };
+    const { replacement } = this;
+    const comparison = this.comparison(options);
+    if (comparison === undefined) return '/';
     // Reading both directories again is pointless while the last difference remains.
     const last = replacement?.kind === 'differs' ? replacement.path : undefined;
-    if (last !== undefined && (await stat(Buffer.from(ownPath + last, 'latin1')).catch(() => undefined)) !== undefined)
+    if (last !== undefined && (await stat(below(comparison.original, last)).catch(() => undefined)) !== undefined)
       if ((await compareEntry(comparison, last)) === 'differs') return last;
     return firstDifference(comparison);
   }

@@ -4,6 +4,7 @@ import type { Log } from '../../../base/log.ts';
 import { shellWord } from '../../../base/shell.ts';
 import type { Obstacle, ObstacleText } from '../obstacle.ts';
 import type { HeldDirectory } from './held-directory.ts';
+import { acceptLossHint } from './outdated.ts';
 
 /** The command copies only what is missing or newer, so it cannot undo what nodes save once the server goes on. */
 export function copyCommand({ ownPath, path }: HeldDirectory): string {
@@ -20,17 +21,17 @@ export function replacementObstacles(farm: string, directory: HeldDirectory, eff
     return [
       obstacle({
         message: `${name} was replaced under the running server, which is comparing the new directory with the former one; ${effect}`,
-        hint: 'wait, and do not restart the server: it goes on by itself if the new directory has all files',
+        hint: 'wait: the server goes on by itself if the new directory has all files',
       }),
     ];
   if (replacement.kind === 'failed')
     return [
       obstacle({
         message: `the disk of ${name} has failed and is no longer mounted there; ${effect}`,
-        hint: `mount that disk again, and the server goes on by itself. If it cannot be mounted, or to use another disk, stop the server, mount the disk of ${shellWord(directory.path)}, and restart the server`,
+        hint: `mount that disk again, and the server goes on by itself. If it cannot be mounted, stop the server, mount it, and start the server. To use another disk instead, also run: ${acceptLossHint(name)}`,
       }),
     ];
-  const restart = 'To go on without those files, restart the server';
+  const restart = `To go on without those files, run ${acceptLossHint(name)}, and restart the server`;
   if (replacement.kind === 'absent')
     return [
       obstacle({

@@ -54,7 +54,7 @@ it('backups whose only password is in the farm go on, fail, and get the chosen o
   const warnings = () => backupFindings(loadFarm(join(top, 'lab')), Date.now()).filter(({ state }) => state !== 'ok');
   writeFileSync(join(top, 'lab/state/backup-password'), 'made up\n');
   expect(farm('backup --to usb')).toMatch(/the backup is stored, but its only password.*status 2$/s);
-  expect(warnings()).toMatchObject([{ message: expect.stringContaining('only password') }]);
+  expect(warnings()).toMatchObject([{ message: expect.stringContaining('only backup password') }]);
 
   renameSync(join(top, 'usb'), join(top, 'in-the-safe'));
   expect(farm('backup --to usb --init --password-file mine')).toMatch(/status 0$/);
