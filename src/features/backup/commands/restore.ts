@@ -114,7 +114,9 @@ async function restoreWhole(options: RestoreOptions, command: RestoreCommand): P
     here === undefined ? standaloneRepository(from ?? '', passwordFile) : repositoryOf(here, undefined, passwordFile);
   const destination = resolve(to);
   const notes: string[] = [];
+  let isComplete = true;
   await runRestore(destination, repository, farm ?? here?.name, at, async (context) => {
+    isComplete = context.backup.isComplete;
     await warnOfLeftOut(context, 'shared');
     const errors = await restoreFarm(context, destination);
     notes.push(...command.afterFarmRestore.flatMap((step) => step(destination) ?? []));
@@ -123,6 +125,12 @@ async function restoreWhole(options: RestoreOptions, command: RestoreCommand): P
   for (const note of notes) console.log(printable(note));
   for (const point of unmountedPoints().filter((each) => isBelow(each, truePath(destination))))
     console.log(`warning: /etc/fstab has a disk for ${point}, which would hide the restored files: move them onto it`);
+  if (!isComplete && at === undefined)
+    throw new FarmError(
+      'restore.incomplete',
+      `${destination} is restored, but from an incomplete backup, so it lacks files`,
+      `an earlier backup may have them: farm -C ${shellWord(destination)} backup list${from === undefined ? '' : ` --to ${shellWord(from)}`} shows it, and --at chooses it`,
+    );
   console.log(`start its server with: farm -C ${shellWord(destination)} serve`);
 }
 

@@ -462,6 +462,8 @@ describe.skipIf(lacking !== undefined)(
       expect([first.incomplete, second.incomplete]).toEqual([undefined, true]);
       farm(directory, 'restore', '/home', '--from', place, '--at', first.id, '--to', join(top, 'unbound'));
       expect(readdirSync(join(top, 'unbound'))).toEqual(['ann']);
+      const whole = ['--from', place, '--password-file', join(top, 'password'), '--to', farmIn('partial')];
+      expect(refusal('/', 'restore', ...whole)).toMatch(/from an incomplete backup.*status 2/s);
     });
 
     it('marks a backup as incomplete if an overlay is unreadable', () => {
