@@ -47,6 +47,7 @@ import { installedPackages } from './build.ts';
 import { finalizeImage } from './finalize.ts';
 import {
   findNfsLimitations,
+  findUserVersions,
   type NfsLimitation,
   programsWithCapabilities,
   withoutLabelled,
@@ -150,7 +151,7 @@ export async function importImage(options: ImportOptions): Promise<ImportedImage
     return {
       ...image,
       facts: { name, root: RootView.of(join(image.directory, 'root'), entries), release, config, secureBoot, revoked },
-      unkept: findNfsLimitations(name, programsWithCapabilities(attributes, entries), readsTar),
+      unkept: [...findNfsLimitations(name, programsWithCapabilities(attributes, entries), readsTar), ...findUserVersions(entries)],
     };
   } catch (error) {
     // biome-ignore lint/plugin/recursiveDeletion: it is in a build directory, whose name and lock say whose it is

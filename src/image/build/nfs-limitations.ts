@@ -1,6 +1,8 @@
-// Reports what a root loses with `root: nfs`: NFSv3 supports neither file capabilities nor SELinux labels.
+// Reports what a root loses on its nodes. NFSv3 supports neither file capabilities nor SELinux labels, and a node cannot
+// keep one user's version of a file from the others.
 import { printable } from '../../base/printable.ts';
 import { shellWord } from '../../base/shell.ts';
+import { userVersionError } from '../../vfs/tags/overlay-path.ts';
 import type { ExtendedAttributes } from '../formats/extended-attributes.ts';
 
 export interface NfsLimitation {
@@ -42,6 +44,14 @@ export function findNfsLimitations(image: string, programs: readonly string[], i
   const inRam = isPacked ? '`root: ram` keeps them' : '`root: ram` keeps them only with mksquashfs 4.5 or newer';
   const hint = `${inRam}; or let a program run as root: farm image exec ${image} -- chmod u+s ${shellWord(displayPath(first))}`;
   return [{ message: lostCapabilitiesMessage(programs), hint }];
+}
+
+/** Names the first path with a UID or GID tag, which matches nobody in a root. */
+export function findUserVersions(entries: readonly { readonly path: string }[]): NfsLimitation[] {
+  const path = entries.find((entry) => userVersionError(entry.path) !== undefined)?.path;
+  if (path === undefined) return [];
+  const message = `nobody gets ${displayPath(path)}: it ${userVersionError(path)}`;
+  return [{ message, hint: 'move such files to a shared path with `tags: true` (farm docs reference/tags)' }];
 }
 
 /** Drops paths that lose only their SELinux label, which every file on Fedora-like systems has. */

@@ -19,7 +19,6 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
-import { userVersionError } from '../../vfs/tags/overlay-path.ts';
 import type { Device, Timestamp } from '../../vfs/tree.ts';
 import type { ManifestEntry } from '../formats/mtree.ts';
 import type { SizeCheck } from './size-limits.ts';
@@ -75,9 +74,6 @@ export class RootWriter {
         'image.path',
         `${printable(path)} ${bad ? 'is not a path' : 'occurs twice'} in the root file system`,
       );
-    const problem = userVersionError(path);
-    if (problem !== undefined)
-      throw new FarmError('image.path', `${printable(path)} ${problem}`, 'remove it from the root, or rename it');
     if (parent !== '.' && this.byPath.get(parent)?.kind !== 'directory') {
       throw new FarmError(
         'image.path',

@@ -1,7 +1,7 @@
 // Tests the warnings and hints for what `root: nfs` cannot preserve of an imported root.
 import { expect, it } from 'vitest';
 import {
-  findNfsLimitations,
+  findNfsLimitations, findUserVersions,
   programsWithCapabilities,
   withoutLabelled,
 } from '../../../src/image/build/nfs-limitations.ts';
@@ -32,4 +32,9 @@ it('ping is not reported in an image that lets users ping', () => {
 
 it('files with only an SELinux label do not count as damaged', () => {
   expect(withoutLabelled(['acl', 'etc/hosts', 'usr/bin/ping'], attributes)).toEqual(['acl', 'usr/bin/ping']);
+});
+
+it('names a version for one user, unless it is for new homes', () => {
+  expect(findUserVersions([{ path: 'etc/skel/a$$UID=5$$' }, { path: 'etc/b$$HOST=n1$$' }])).toEqual([]);
+  expect(findUserVersions([{ path: 'etc/token$$UID=5$$' }])[0]?.message).toContain('nobody gets /etc/token$$UID=5$$');
 });

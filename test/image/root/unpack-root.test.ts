@@ -36,11 +36,6 @@ async function unpackInto(root: RootWriter, inputs: readonly Input[]) {
 const top: Input = { name: './', type: 'directory', mode: 0o755 };
 
 describe('the tar of a root file system', () => {
-  test('may have no version for one user', async () => {
-    const unpacked = unpackInto(new RootWriter(join(directory, 'root')), [top, { name: './token$$UID=5$$' }]);
-    await expect(unpacked).rejects.toThrow('is a version for a user or group');
-  });
-
   test("gives a file's group its own rights, and not the mask of the ACL that is lost", async () => {
     const pax = { 'SCHILY.acl.access': 'user::rw-\nuser:7:rwx\ngroup::r--\nmask::rwx\nother::---\n' };
     const file: Input = { name: './key', type: 'file', mode: 0o670, pax };
