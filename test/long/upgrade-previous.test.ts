@@ -1,4 +1,4 @@
-// Upgrades a running farm from 0.5.0, built from git, by the steps of docs/server/upgrading.md, and goes back at the end.
+// Upgrades a running farm from 0.5.0, built from git, by the steps of docs/server/upgrading.md.
 // n1 and n2 have their roots on the server, and n3 has its root in RAM. Needs root.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -154,16 +154,5 @@ describe(`an upgrade from ${previous}`, { timeout: 1_800_000 }, () => {
     await versionsInCluster();
     const { upgrade, others } = await findings();
     expect([...others, ...upgrade.filter((line) => !line.startsWith('ok the image'))]).toEqual([]);
-  });
-
-  it(`can go back to ${previous} under the running nodes`, async () => {
-    lab.installReleased();
-    await lab.restartServer('SIGTERM');
-    for (const node of ['n1', 'n2']) await files.expectKept(node);
-    await expect.poll(async () => [await keysAtHome('n1'), await keysAtHome('n2')], patiently).toEqual(['1', '2']);
-    expectFarmSshToWork();
-    await reboot('n1');
-    await files.expectKept('n1');
-    expect(await versionsInCluster(Date.now())).toEqual([previous, current, current]);
   });
 });

@@ -151,7 +151,10 @@ export async function importImage(options: ImportOptions): Promise<ImportedImage
     return {
       ...image,
       facts: { name, root: RootView.of(join(image.directory, 'root'), entries), release, config, secureBoot, revoked },
-      unkept: [...findNfsLimitations(name, programsWithCapabilities(attributes, entries), readsTar), ...findUserVersions(entries)],
+      unkept: [
+        ...findNfsLimitations(name, programsWithCapabilities(attributes, entries), readsTar),
+        ...findUserVersions(entries),
+      ],
     };
   } catch (error) {
     // biome-ignore lint/plugin/recursiveDeletion: it is in a build directory, whose name and lock say whose it is

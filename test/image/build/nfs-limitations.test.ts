@@ -1,7 +1,8 @@
 // Tests the warnings and hints for what `root: nfs` cannot preserve of an imported root.
 import { expect, it } from 'vitest';
 import {
-  findNfsLimitations, findUserVersions,
+  findNfsLimitations,
+  findUserVersions,
   programsWithCapabilities,
   withoutLabelled,
 } from '../../../src/image/build/nfs-limitations.ts';

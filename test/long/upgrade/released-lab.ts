@@ -63,11 +63,12 @@ export class ReleasedLab {
   }
 
   installCurrent(): void {
+    this.editConfig((config) => config.set('sealed', false));
     install(this.scratch, pack(top, this.scratch));
     this.serveOn(process.execPath);
   }
 
-  installReleased(): void {
+  private installReleased(): void {
     install(this.scratch, releasedPackage(this.commit));
     this.serveOn(this.releasedNode);
   }
