@@ -25,6 +25,13 @@ export function trustOf({ trust }: Pick<Farm, 'trust'>): NodeTrust {
   return policy;
 }
 
+/** Returns the open accounts that cannot log in, because the server checks all logins and they have no password. */
+export function usersWithoutLogin(farm: Pick<Farm, 'trust' | 'users'>): Farm['users'] {
+  return trustOf(farm).checksLogins
+    ? farm.users.filter(({ password, locked }) => password === undefined && !locked)
+    : [];
+}
+
 /** Returns the shared paths that nodes of this profile may mount from farm's own server. */
 export function mountable(
   { shared }: Pick<Profile, 'shared'>,

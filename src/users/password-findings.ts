@@ -1,8 +1,8 @@
-// `farm doctor` checks that the PAM of nodes reaches the server, where logins depend on it.
+// `farm doctor` checks that users have passwords, and that the PAM of nodes reaches the server, where logins depend on it.
 
 import { FarmError } from '../base/errors.ts';
 import type { Farm } from '../config/farm.ts';
-import { trustOf } from '../config/trust.ts';
+import { trustOf, usersWithoutLogin } from '../config/trust.ts';
 import type { Finding } from '../doctor/finding.ts';
 import { RootView } from '../image/distros/root-view.ts';
 import { effectiveConfiguration, pamFiles } from '../image/distros/traits.ts';
@@ -11,9 +11,35 @@ import { imagesOf } from '../overlays/file-owners.ts';
 import type { Base } from '../vfs/base.ts';
 import type { OverlayFile } from '../vfs/graft.ts';
 
+/** The most logins that a finding names, which is about one class. */
+const maxNames = 30;
+
 export function passwordFindings(farm: Farm, overlay: readonly OverlayFile[]): readonly Finding[] {
+  return [...missingPasswordFindings(farm), ...pamFindings(farm, overlay)];
+}
+
+function missingPasswordFindings(farm: Farm): readonly Finding[] {
+  const users = usersWithoutLogin(farm);
+  return [users.filter(({ isFromServer }) => !isFromServer), users.filter(({ isFromServer }) => isFromServer)].flatMap(
+    (some) => {
+      const [first] = some;
+      if (first === undefined) return [];
+      const names = some.slice(0, maxNames).map(({ name }) => name);
+      const others = some.length > maxNames ? ` and ${some.length - maxNames} more` : '';
+      return {
+        check: 'passwords',
+        state: 'warn',
+        message: `the farm is ${farm.trust}, so ${names.join(', ')}${others} cannot log in without a password`,
+        hint: first.isFromServer ? `passwd ${first.name}` : `farm user passwd --make-password ${names.join(' ')}`,
+      };
+    },
+  );
+}
+
+function pamFindings(farm: Farm, overlay: readonly OverlayFile[]): readonly Finding[] {
+  const hasUsers = farm.users.length > 0 || farm.usersFromServer !== undefined || farm.hasOtherUsers === true;
   const mustChange = farm.users.some(({ mustChangePassword }) => mustChangePassword);
-  const checksLogins = trustOf(farm).checksLogins && (farm.users.length > 0 || farm.usersFromServer !== undefined);
+  const checksLogins = trustOf(farm).checksLogins && hasUsers;
   const needed = [...(checksLogins || mustChange ? ['auth'] : []), ...(mustChange ? ['password'] : [])];
   if (needed.length === 0) return [];
   const images = new Images(farm.directory, overlay);

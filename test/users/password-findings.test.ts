@@ -48,3 +48,11 @@ it('names both lines for an image with other PAM files', async () => {
   await makeImage(join(directory, 'images'), { name: 'own', files: { 'etc/pam.d/other': '' } });
   expect(hints(first)).toEqual(['auth include farm-auth', 'password include farm-password']);
 });
+
+it('names the users of a sealed farm who cannot log in', () => {
+  const users = 'users: { ann: { uid: 1001 }, bob: { uid: 1002, locked: true } }\n';
+  const findings = (isSealed: boolean) =>
+    passwordFindings(parseFarm(`${head}sealed: ${isSealed}\n${users}`, directory), []);
+  expect(findings(true).map(({ hint }) => hint)).toEqual(['farm user passwd --make-password ann']);
+  expect(findings(false)).toEqual([]);
+});

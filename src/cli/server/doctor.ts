@@ -148,7 +148,7 @@ export function doctorCommand(features: readonly Feature[]): Command {
         ...cpuFindings(status.cpuKinds ?? []),
         ...ofDisks,
         ...homes,
-        ...passwordFindings(farm, trial.files),
+        ...passwordFindings(facts.serverAccounts?.kind === 'failed' ? farm : withAccounts(farm), trial.files),
         ...bottleneckFindings(farm, activity, {
           now: Date.now(),
           cpus: availableParallelism(),

@@ -28,7 +28,7 @@ export function withPasswordOptions(command: Command): Command {
     .addOption(
       new Option('--make-password', 'generate a password and print it once instead of prompting').conflicts('password'),
     )
-    .option('--no-password', 'disable password login; allow ssh keys only')
+    .option('--no-password', 'allow ssh keys only; not in a sealed farm')
     .addOption(mustChangeOption().conflicts('password'));
 }
 

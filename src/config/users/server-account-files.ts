@@ -24,7 +24,7 @@ export function readServerAccounts(
     } catch (error) {
       const hint =
         name === 'shadow'
-          ? 'run it as root or as a user in the group shadow; or leave out `passwords` of `users_from_server`'
+          ? 'run it as root or as a user in the group shadow; or, in a farm that is not sealed, leave out `passwords` of `users_from_server`'
           : 'make it readable';
       throw new FarmError('users.unreadable', `${path} cannot be read: ${errorMessage(error)}`, hint, error);
     }

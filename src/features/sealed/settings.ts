@@ -24,6 +24,7 @@ export const settings = defineSettings({
     ...resolveTrustedNodes(trusted, farm).issues,
     ...openmosixErrors(farm),
     ...diskSwapErrors(farm),
+    ...serverUsersErrors(farm),
     ...(ssh === true
       ? trustOf(farm).refuse('ssh_between_nodes', 'root on one node could log in to the others as any user')
       : []),
@@ -102,4 +103,12 @@ function diskSwapErrors(farm: Farm): readonly ValidationIssue[] {
   return node === undefined
     ? []
     : trustOf(farm).refuse('disks.*.swap', `users' memory would stay readable on the disk of ${node.name}`);
+}
+
+function serverUsersErrors(farm: Farm): readonly ValidationIssue[] {
+  const wanted = farm.usersFromServer;
+  if (!isSealed(farm) || wanted === undefined || wanted.passwords) return [];
+  const cure = `write \`passwords: true\`, as in \`{ uids: ${wanted.first}-${wanted.last}, passwords: true }\``;
+  const message = `these accounts could not log in, since a sealed farm opens a user's files only for a password: ${cure}. No node gets the hashes`;
+  return [{ path: ['users_from_server'], message }];
 }

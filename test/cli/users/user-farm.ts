@@ -11,6 +11,7 @@ import { type CommandResult, runCommand } from '../../support/run-command.ts';
 
 export const head = `# The room
 name: lab
+sealed: false
 networks: { main: { interface: eth1, address: 10.11.0.1/24 } }
 profiles: { default: { shared: [/home] } }
 groups: { staff: { gid: 2000 } }

@@ -9,6 +9,38 @@ import { account, config, configure, directory, file, head, opens, start, useFar
 
 useFarm();
 
+describe('in a sealed farm', () => {
+  const sealed = start.replace('sealed: false', 'sealed: true');
+  const passwd = () => file('passwd', 'eve:x:1500:1500::/home/eve:/bin/sh\n');
+
+  it.each([
+    ['add', () => ['add', 'eve', '--no-password']],
+    ['a dry run', () => ['add', 'eve', '--no-password', '--dry-run']],
+    ['passwd', () => ['passwd', 'bob', '--no-password']],
+    ['import', () => ['import', file('7a.csv', 'Tom Tester\n'), '--no-password']],
+    [
+      'a list that allows no password',
+      () => ['import', passwd(), '--shadow', file('shadow', 'eve:*:19000:0:99999:7:::\n')],
+    ],
+  ])('%s makes no account that cannot log in', async (_, words) => {
+    configure(sealed);
+    expect((await user(...words())).stderr).toMatch(
+      /only a password opens a user's files, and (eve|bob|ttester) would/,
+    );
+    expect(config()).toBe(sealed);
+  });
+
+  it('lets an account without a password stay, and one that is locked lose it', async () => {
+    configure(sealed.replace('    uid: 1002', '    locked: true\n    uid: 1002'));
+    expect((await user('passwd', 'bob', '--no-password')).status).toBe(0);
+  });
+
+  it("takes the server's accounts only with their passwords", () => {
+    configure(`${sealed}users_from_server: 3000-3999\n`);
+    expect(() => loadFarm(directory)).toThrow('as in `{ uids: 3000-3999, passwords: true }`');
+  });
+});
+
 describe('--must-change', () => {
   it('marks the passwords of add, import and passwd, until passwd is used without it', async () => {
     const marked = () => loadFarm(directory).users.flatMap((each) => (each.mustChangePassword ? [each.name] : []));

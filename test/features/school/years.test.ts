@@ -33,6 +33,7 @@ const gids = (): readonly number[] => loadFarm(directory).classes.map(({ gid }) 
 beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), 'farm-school-'));
   configure(`name: lab
+sealed: false
 networks: { main: { interface: eth1, address: 10.11.0.1/24 } }
 profiles: { default: { shared: [/home] } }
 `);

@@ -1,6 +1,8 @@
 // Edits the accounts in farm.yaml together with their history.
+import { FarmError } from '../../../base/errors.ts';
 import { parseFarm } from '../../config.ts';
 import type { Farm } from '../../farm.ts';
+import { usersWithoutLogin } from '../../trust.ts';
 import type { UserAccount } from '../../users/accounts.ts';
 import { type Commit, type EditedConfig, editConfig } from '../edit-config.ts';
 import { setPasswords } from '../users-text.ts';
@@ -11,14 +13,15 @@ import type { Heir } from './heirs.ts';
 import { PasswordHistory } from './password-history.ts';
 
 /** Like `editConfig`. The ids are recorded first, so that a crash can waste one, but not give it twice. */
-export function editAccounts(
+export async function editAccounts(
   directory: string,
   edit: (text: string) => string,
   dryRun = false,
   commit: Commit = (write) => write(),
 ): Promise<EditedConfig> {
-  return editConfig(directory, edit, dryRun, (write, edited) => {
+  const result = await editConfig(directory, edit, dryRun, (write, edited) => {
     refuseReopening(edited);
+    refuseLockout(edited);
     const writeWithIds = (): void => {
       rememberIds(edited.farm, isNewIn(edited));
       hideHashes(edited.farm);
@@ -26,6 +29,24 @@ export function editAccounts(
     };
     commit(writeWithIds, edited);
   });
+  if (dryRun) refuseLockout(result);
+  return result;
+}
+
+/** Throws `users.no-password` if the edit adds an account that could not log in, or takes the password of one. */
+function refuseLockout({ farm, before }: EditedConfig): void {
+  const without = usersWithoutLogin(farm);
+  if (without.length === 0) return;
+  const known = new Set(
+    parseFarm(before, farm.directory).users.flatMap(({ uid, password }) => (password === undefined ? uid : [])),
+  );
+  const names = without.flatMap(({ name, uid }) => (known.has(uid) ? [] : name));
+  if (names.length === 0) return;
+  throw new FarmError(
+    'users.no-password',
+    `the farm is ${farm.trust}, so only a password opens a user's files, and ${names.slice(0, 5).join(', ')}${names.length > 5 ? ' and others' : ''} would have none`,
+    'nothing was changed; leave out --no-password, or put a password into the list; to close an account, write `locked: true` in farm.yaml',
+  );
 }
 
 /** A command has checked the numbers that it gives. Accounts that were written by hand stay heirs. */

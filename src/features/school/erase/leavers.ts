@@ -65,6 +65,6 @@ function requireGone({ name, uid }: Leaver, isRecorded: boolean, { files, unlist
     throw new FarmError(
       'users.not-leaver',
       `farm has no record that ${login} has left, and nodes also get users from ${printable(unlisted)}`,
-      `nothing was erased; if this user is gone, first run: farm user add ${login} --uid ${uid} --no-password && farm user remove ${login}`,
+      `nothing was erased; if this user is gone, first run: farm user add ${login} --uid ${uid} --make-password && farm user remove ${login}`,
     );
 }
