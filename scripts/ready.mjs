@@ -119,6 +119,19 @@ export const interopPackages = [
   'zstd',
 ];
 
+/** Real directories for the long tests. Debian's SSSD also adds itself to the machine's PAM, so CI does without. */
+export const directoryPackages = [
+  'adcli',
+  'libsasl2-modules-gssapi-mit',
+  'samba',
+  'samba-ad-dc',
+  'samba-ad-provision',
+  'slapd',
+  'sssd-ad',
+  'sssd-ldap',
+  'winbind',
+];
+
 /** Browser, password and certificate tools for the web UI tests and benchmark. */
 export const pagePackages = ['chromium', 'fonts-dejavu-core', 'iproute2', 'openssl', 'pamtester'];
 

@@ -15,6 +15,7 @@ import { flag, readOptions } from './options.mjs';
 import {
   benchPackages,
   bootTestPackages,
+  directoryPackages,
   interopPackages,
   npmPackages,
   pagePackages,
@@ -40,7 +41,14 @@ const { values, positionals } = readOptions(
 const packages = {
   unit: unitPackages,
   deb: ['lintian', 'mmdebstrap'],
-  all: [...unitPackages, ...interopPackages, ...bootTestPackages, ...benchPackages, ...pagePackages],
+  all: [
+    ...unitPackages,
+    ...interopPackages,
+    ...bootTestPackages,
+    ...benchPackages,
+    ...pagePackages,
+    ...directoryPackages,
+  ],
 };
 
 /** @param {readonly import('./release/plan.ts').Check[]} checks */

@@ -45,7 +45,7 @@ test/long/image-software.test.ts: { load: single, measured: 10.3 }
 test/long/import-table.test.ts: { load: single, measured: 2.2 }
 test/long/killed-server.test.ts: { load: multi, measured: 23.7 }
 test/long/lacp.test.ts: { load: single, measured: 4.4 }
-test/long/ldap.test.ts: { load: single, measured: 3.5 }
+test/long/ldap.test.ts: { load: single, measured: 9 }
 test/long/memory.test.ts: { load: multi, measured: 31 }
 test/long/mfs.test.ts: { load: multi, measured: 3.1, shares: saved-nodes }
 test/long/minimal.test.ts: { load: single, measured: 1.2 }

@@ -102,6 +102,8 @@ export interface FeatureSettings<
   check?(config: Config<Keys, UserKeys, GroupKeys>, farm: Farm): readonly ValidationIssue[];
   /** Returns values that templates find under `farm`. `secret` is state/key. */
   templateValues?(farm: Farm, secret: Buffer): object;
+  /** Returns the files and directories of the farm's overlay that no node gets, such as `etc/sssd`. */
+  serverOnlyPaths?(farm: Farm): readonly string[];
   /** Returns, by key, the values that a running server cannot follow. It asks for a restart if one changes. */
   startupValues?(farm: Farm): Readonly<Record<string, unknown>>;
   /** Returns the server's ports that the firewall must open to a network. */

@@ -1,14 +1,25 @@
 // The interface of a trust policy: how far the server trusts its network and its nodes. trust.ts chooses one.
 import type { Ipv4 } from '../base/addresses.ts';
 import type { ValidationIssue } from '../base/validation-errors.ts';
+import type { Login } from '../cluster/messages/server/peers.ts';
 import type { Access } from '../protocols/nfs/access.ts';
 import type { CallerCheck } from '../protocols/nfs/exports.ts';
 import type { Farm, Network, Node } from './farm.ts';
 import type { SharedPath } from './shared.ts';
 import type { UserAccount } from './users/accounts.ts';
 
-/** The uids that are logged in, by node name. */
-export type Logins = ReadonlyMap<string, readonly number[]>;
+/** The users of one node. */
+export interface NodeLogins {
+  /** The farm's own users who are logged in. */
+  readonly uids: readonly number[];
+  /** The users of a directory who are logged in. */
+  readonly others?: readonly Login[] | undefined;
+  /** The users of a directory who have ever logged in, and so may have files in the node's root. */
+  readonly otherUids?: readonly number[] | undefined;
+}
+
+/** By node name. */
+export type Logins = ReadonlyMap<string, NodeLogins>;
 
 /** The checks of the identities that nodes claim in NFS calls. */
 export interface CallerChecks {

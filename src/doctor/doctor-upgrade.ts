@@ -61,7 +61,7 @@ function oldServerFinding({ version: running = 'older' }: Status, { version, isS
     state: 'warn',
     message: `farm ${version} is installed, but the running server is ${running}`,
     hint: isService
-      ? 'run systemctl restart farm, and restart farm-batch and farm-standby-watch too if they run; the nodes can stay on'
+      ? 'run systemctl restart farm, and restart farm-batch, farm-sssd and farm-standby-watch too if they run; the nodes can stay on'
       : 'restart farm serve; the nodes can stay on',
   };
 }

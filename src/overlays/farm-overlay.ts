@@ -4,6 +4,7 @@ import { FarmError } from '../base/errors.ts';
 import { printable } from '../base/printable.ts';
 import { overlayDirectory } from '../config/directory.ts';
 import type { Farm } from '../config/farm.ts';
+import { featureSettings } from '../config/features.ts';
 import type { HostKey } from '../config/ssh-keys.ts';
 import {
   addFiles,
@@ -87,7 +88,9 @@ export function renderFarmOverlay(options: FarmOverlayOptions): FarmOverlay {
   const own = new Map<string, OverlayFile>();
   const good = new Map<string, OverlaySource>();
   const warnings: string[] = [];
+  const isForServer = serverOnlyTest(farm, directory);
   for (const source of sources) {
+    if (isForServer(source)) continue;
     const { files: made, fault, kept, used, warning } = usable(source, before.get(source.origin), render);
     if (fault !== undefined) recordProblem(source.origin, fault.error, kept, fault.more);
     if (warning !== undefined) warnings.push(warning);
@@ -113,6 +116,15 @@ export function renderFarmOverlay(options: FarmOverlayOptions): FarmOverlay {
 /** Returns true for a file of the farm's overlay, and false for a built-in one. */
 export function isOwnFile(directory: string, { origin }: Pick<OverlayFile, 'origin'>): boolean {
   return origin?.startsWith(`${overlayDirectory(directory)}/`) === true;
+}
+
+/** Returns the test for the files that features keep from the nodes, whatever tags their paths have. */
+function serverOnlyTest(farm: Farm, directory: string): (source: OverlaySource) => boolean {
+  const kept = featureSettings().flatMap((feature) => feature.serverOnlyPaths?.(farm) ?? []);
+  return (source) => {
+    const path = pathOnNode(source).replace(/\$\$[^/]*\$\$/g, '');
+    return isOwnFile(directory, source) && kept.some((each) => path === each || path.startsWith(`${each}/`));
+  };
 }
 
 /** Reports files whose owner is missing from an image; its nodes do not get them. */

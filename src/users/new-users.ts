@@ -36,7 +36,7 @@ export function entryMaker(
   people: readonly Person[],
   taken: TakenAccounts,
 ): (person: Person, login: string) => UserEntry {
-  const ids = new Set([...taken.groups.map(({ gid }) => gid), ...taken.given.keys()]);
+  const ids = new Set([...taken.groups.map(({ gid }) => gid), ...taken.given.keys(), ...taken.left.values()]);
   let highest = people.reduce((most, { uid }) => Math.max(most, Number(uid ?? 0)), taken.highest);
   return (person, name) => {
     const { fullName, home, shell, groups = [], sshKeys = [] } = person;

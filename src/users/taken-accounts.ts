@@ -45,7 +45,10 @@ export function takenAccounts(written: Farm): TakenAccounts {
   const numbers = [
     ...farm.users.map(({ uid }) => uid),
     ...[...holders.keys()].filter((uid) => uid < reservedIds.first),
-    ...[...ofImages, ...left, ...archived].map(([, id]) => id).filter((id) => !isReservedId(id)),
+    // The id after that of a directory's user is probably another's.
+    ...[...ofImages, ...(written.hasOtherUsers === true ? [] : left), ...archived]
+      .map(([, id]) => id)
+      .filter((id) => !isReservedId(id)),
   ];
   return {
     users: farm.users,

@@ -16,7 +16,7 @@ import { top } from './logged.ts';
 const names = Object.keys(featureList);
 const dependents: Readonly<Record<string, readonly string[]>> = {
   backup: ['standby', 'ha'],
-  sssd: ['slurm'],
+  sssd: ['sealed', 'slurm'],
   standby: ['ha'],
 };
 

@@ -32,7 +32,7 @@ export class Logins {
     throw new FarmError(
       'sealed.login',
       `the farm is sealed, and uid ${uid} is not a user who is logged in on node ${node}`,
-      'log in there as a user of farm.yaml',
+      'log in there as a user of farm.yaml or of the directory',
     );
   }
 

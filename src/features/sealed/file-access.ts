@@ -2,7 +2,7 @@
 
 import { isUserId } from '../../cluster/user-ids.ts';
 import type { Farm } from '../../config/farm.ts';
-import type { CallerChecks, Logins } from '../../config/node-trust.ts';
+import type { CallerChecks, Logins, NodeLogins } from '../../config/node-trust.ts';
 import type { Access, User } from '../../protocols/nfs/access.ts';
 import type { CallerCheck } from '../../protocols/nfs/exports.ts';
 
@@ -23,21 +23,39 @@ function membershipsOf({ users, groups }: Accounts): Memberships {
 
 interface SealedTree {
   readonly memberships: Memberships;
-  /** The uids that are logged in on the node. */
-  readonly logins: readonly number[];
+  /** The gids of the farm's groups. */
+  readonly ownGids: ReadonlySet<number>;
+  readonly logins: NodeLogins;
   readonly isShared: boolean;
   readonly access: Pick<Access, 'anonuid' | 'anongid'>;
 }
 
+/** An id that farm.yaml has got since a login from the directory is no longer that user's. */
+function presentUsers({ memberships, ownGids, logins: { uids, others = [] } }: SealedTree): Memberships {
+  const present = new Map<number, ReadonlySet<number>>();
+  for (const uid of uids) {
+    const gids = memberships.get(uid);
+    if (gids !== undefined) present.set(uid, gids);
+  }
+  for (const { uid, gid, groups } of others)
+    if (!memberships.has(uid)) present.set(uid, new Set([gid, ...groups]).difference(ownGids));
+  return present;
+}
+
 /**
- * A logged-in user has the usual permissions, with the groups of farm.yaml. All other callers, root included, are
- * refused the objects of users who are not logged in on the node.
+ * A logged-in user has the usual permissions, with the groups of farm.yaml or of the directory. All other callers,
+ * root included, are refused the objects of users who are not logged in on the node.
  */
-function sealedCallerCheck({ memberships, logins, isShared, access }: SealedTree): CallerCheck {
+function sealedCallerCheck(tree: SealedTree): CallerCheck {
+  const { memberships, isShared, access } = tree;
+  const present = presentUsers(tree);
+  const logins = [...present.keys()];
+  const otherUids = new Set(tree.logins.otherUids);
   // Shared paths keep the files of removed users. In a root, other high uids belong to the image.
-  const isUser = (uid: number) => memberships.has(uid) || (isShared && isUserId(uid) && uid !== access.anonuid);
-  const isPresent = (uid: number) => logins.includes(uid) && memberships.has(uid);
-  const isHeldBy = (uids: readonly number[], gid: number) => uids.some((uid) => memberships.get(uid)?.has(gid));
+  const isUser = (uid: number) =>
+    memberships.has(uid) || otherUids.has(uid) || (isShared && isUserId(uid) && uid !== access.anonuid);
+  const isPresent = (uid: number) => present.has(uid);
+  const isHeldBy = (uids: readonly number[], gid: number) => uids.some((uid) => present.get(uid)?.has(gid));
 
   function withGroupsOf(uids: readonly number[], caller: User): User {
     const mayClaim = (gid: number) => !isUserId(gid) || gid === access.anongid || isHeldBy(uids, gid);
@@ -57,11 +75,13 @@ function sealedCallerCheck({ memberships, logins, isShared, access }: SealedTree
 /** The checks for all nodes and trees of a farm, made on first use. */
 export class LoginChecks implements CallerChecks {
   private readonly memberships: Memberships;
+  private readonly ownGids: ReadonlySet<number>;
   private readonly checks = new Map<string, CallerCheck>();
   private logins: Logins;
 
   constructor(accounts: Accounts, logins: Logins) {
     this.memberships = membershipsOf(accounts);
+    this.ownGids = new Set(accounts.groups.map(({ gid }) => gid));
     this.logins = logins;
   }
 
@@ -74,9 +94,9 @@ export class LoginChecks implements CallerChecks {
     const key = `${node} ${sharedPath}`;
     const known = this.checks.get(key);
     if (known !== undefined) return known;
-    const { memberships } = this;
-    const logins = this.logins.get(node) ?? [];
-    const check = sealedCallerCheck({ memberships, logins, isShared: sharedPath !== undefined, access });
+    const { memberships, ownGids } = this;
+    const logins = this.logins.get(node) ?? { uids: [] };
+    const check = sealedCallerCheck({ memberships, ownGids, logins, isShared: sharedPath !== undefined, access });
     this.checks.set(key, check);
     return check;
   }

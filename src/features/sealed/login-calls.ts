@@ -10,7 +10,7 @@ import type { Seal } from './seal.ts';
 export interface LoginCallParts {
   readonly live: Pick<LiveFarm, 'published'>;
   readonly passwords: NodePasswords;
-  readonly seal: Pick<Seal, 'logIn' | 'logOut' | 'loginsOf'> | undefined;
+  readonly seal: Pick<Seal, 'logIn' | 'logOut' | 'loginsOf' | 'directoryLoginsOf'> | undefined;
   readonly log: Log;
 }
 
@@ -46,9 +46,11 @@ export async function onLogOut(
   const [text] = linesOf(request);
   if (!/^\d{1,10}$/.test(text)) return refusal(400, 'POST a uid');
   const uid = Number(text);
-  if (seal.loginsOf(node).includes(uid)) {
+  const other = seal.directoryLoginsOf(node).find((login) => login.uid === uid);
+  if (other !== undefined || seal.loginsOf(node).includes(uid)) {
     await seal.logOut(node, uid);
-    log('info', 'user.logout', { user: live.published.farm.users.find((user) => user.uid === uid)?.name, node });
+    const user = other ?? live.published.farm.users.find((each) => each.uid === uid);
+    log('info', 'user.logout', { user: user?.name, node });
   }
   return { kind: 'text', text: 'logged out\n' };
 }

@@ -11,7 +11,7 @@ import { hasUntrustedPeers } from './trusted-nodes.ts';
 
 interface PeerCallParts {
   readonly live: Pick<LiveFarm, 'key' | 'published'>;
-  readonly seal: Pick<Seal, 'keyOf' | 'loginsOf'> | undefined;
+  readonly seal: Pick<Seal, 'keyOf' | 'loginsOf' | 'directoryLoginsOf'> | undefined;
 }
 
 const refusal: HttpResponse = { kind: 'error', status: 403, message: 'only root on a sealed node may ask this' };
@@ -42,6 +42,8 @@ export function onLogins({ live, seal }: PeerCallParts, request: HttpRequest, ca
   if (id === caller.id && isFromOldAgent(request) && hasUntrustedPeers(farm, id))
     return { kind: 'error', status: 409, message: 'this agent does not know trusted_nodes; restart it' };
   const node = farm.nodes.find((each) => each.id === id);
-  const reply: LoginsReply = { logins: node === undefined ? [] : loginsOf(farm, seal.loginsOf(node.name)) };
+  const own = node === undefined ? [] : loginsOf(farm, seal.loginsOf(node.name));
+  const others = node === undefined ? [] : seal.directoryLoginsOf(node.name);
+  const reply: LoginsReply = { logins: [...own, ...others.map(({ uid, gid, groups }) => ({ uid, gid, groups }))] };
   return { kind: 'json', value: reply };
 }

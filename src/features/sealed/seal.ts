@@ -8,6 +8,17 @@ import type { Logins } from '../../config/node-trust.ts';
 import { checkedEntry } from '../../nodes/machines/journal-entry.ts';
 import type { FollowedFarm } from '../../overlays/live.ts';
 
+/** `name`: as it was typed. `service`: the PAM service for which the directory has admitted the user. */
+const directoryLoginSchema = z.object({
+  name: z.string(),
+  service: z.string(),
+  uid: z.number(),
+  gid: z.number(),
+  groups: z.array(z.number()),
+});
+
+export type DirectoryLogin = Readonly<z.infer<typeof directoryLoginSchema>>;
+
 const recordSchema = z.object({
   node: z.string(),
   /** The fingerprint of the enrolled TPM's key; null if the node was enrolled without one, absent if not at all. */
@@ -16,12 +27,20 @@ const recordSchema = z.object({
   tunnel: z
     .object({ key: z.string(), address: z.string(), secureBoot: z.boolean(), tpmFailed: z.boolean().optional() })
     .optional(),
+  /** The uids of the farm's own users who are logged in. */
   logins: z.array(z.number()),
+  directoryLogins: z.array(directoryLoginSchema).optional(),
+  /** The users of the directory who have ever logged in on the node. */
+  directoryUids: z.array(z.number()).optional(),
 });
 
 export type SealRecord = Readonly<z.infer<typeof recordSchema>>;
 
 export const tunnelsFile = 'tunnels';
+
+function withoutLogins(record: SealRecord): SealRecord {
+  return { ...record, logins: [], directoryLogins: undefined };
+}
 
 export class Seal {
   private readonly live: FollowedFarm;
@@ -52,9 +71,17 @@ export class Seal {
     return this.recordOf(node).logins;
   }
 
+  directoryLoginsOf(node: string): readonly DirectoryLogin[] {
+    return this.recordOf(node).directoryLogins ?? [];
+  }
+
   logins(): Logins {
     return new Map(
-      [...this.records.values()].flatMap(({ node, logins }) => (logins.length > 0 ? [[node, logins]] : [])),
+      [...this.records.values()].flatMap(({ node, logins, directoryLogins, directoryUids }) =>
+        logins.length > 0 || directoryUids !== undefined
+          ? [[node, { uids: logins, others: directoryLogins, otherUids: directoryUids }]]
+          : [],
+      ),
     );
   }
 
@@ -63,17 +90,28 @@ export class Seal {
     return this.store([{ ...this.recordOf(node), logins: [...new Set([...this.loginsOf(node), uid])] }]);
   }
 
+  /** Does the same for a user of the directory, or replaces her groups. */
+  logInFromDirectory(node: string, login: DirectoryLogin): Promise<void> {
+    const record = this.recordOf(node);
+    const directoryLogins = [...this.directoryLoginsOf(node).filter(({ uid }) => uid !== login.uid), login];
+    const directoryUids = [...new Set(record.directoryUids).add(login.uid)];
+    return this.store([{ ...record, directoryLogins, directoryUids }]);
+  }
+
   logOut(node: string, uid: number): Promise<void> {
-    return this.store([{ ...this.recordOf(node), logins: this.loginsOf(node).filter((each) => each !== uid) }]);
+    const record = this.recordOf(node);
+    const directoryLogins = record.directoryLogins?.filter((login) => login.uid !== uid);
+    return this.store([{ ...record, logins: record.logins.filter((each) => each !== uid), directoryLogins }]);
   }
 
   async logOutAll(node: string): Promise<void> {
-    if (this.loginsOf(node).length > 0) await this.store([{ ...this.recordOf(node), logins: [] }]);
+    if (this.loginsOf(node).length + this.directoryLoginsOf(node).length > 0)
+      await this.store([withoutLogins(this.recordOf(node))]);
   }
 
   /** Records the key of a new boot, which ends the node's logins. */
   beginBoot(node: string, tunnel: NonNullable<SealRecord['tunnel']>, tpm: string | null): Promise<void> {
-    return this.store([{ node, tpm, tunnel, logins: [] }]);
+    return this.store([{ ...withoutLogins(this.recordOf(node)), tpm, tunnel }]);
   }
 
   /** Lets the node's next boot enroll whatever TPM it has. */
@@ -86,12 +124,16 @@ export class Seal {
     const { byName, farm } = this.live.published;
     const active = new Set(farm.users.flatMap(({ uid, locked }) => (locked === true ? [] : [uid])));
     const changed = [...this.records.values()].flatMap((record): SealRecord[] => {
-      const { node, tpm, tunnel, logins } = record;
+      const { node, tpm, tunnel, logins, directoryLogins } = record;
       const address = byName.get(node)?.address;
-      if (address === undefined) return tunnel === undefined && tpm === undefined ? [] : [{ node, logins: [] }];
-      if (tunnel !== undefined && tunnel.address !== address) return [{ node, tpm, logins: [] }];
+      const ended = { ...withoutLogins(record), tunnel: undefined };
+      if (address === undefined) return tunnel === undefined && tpm === undefined ? [] : [{ ...ended, tpm: undefined }];
+      if (tunnel !== undefined && tunnel.address !== address) return [ended];
       const kept = logins.filter((uid) => active.has(uid));
-      return kept.length === logins.length ? [] : [{ ...record, logins: kept }];
+      const others = directoryLogins?.filter(({ uid }) => farm.sssd && !farm.users.some((user) => user.uid === uid));
+      return kept.length === logins.length && others?.length === directoryLogins?.length
+        ? []
+        : [{ ...record, logins: kept, directoryLogins: others }];
     });
     if (changed.length > 0) await this.store(changed);
   }

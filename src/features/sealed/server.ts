@@ -7,6 +7,7 @@ import { usesItsRoot } from '../../nodes/machines/status.ts';
 import type { NodeStatus } from '../../nodes/machines/status-response.ts';
 import type { LiveFarm } from '../../overlays/live.ts';
 import type { FeatureServer, FeatureService, NodeCall, ServerContext } from '../../server/feature-server.ts';
+import { DirectoryLogins } from './directory-logins.ts';
 import { onLogIn, onLogOut } from './login-calls.ts';
 import { onLogins, onPairKeys } from './peer-calls.ts';
 import { enrollPath } from './seal-status.ts';
@@ -34,12 +35,15 @@ function open(context: ServerContext): FeatureService {
     clock,
   });
   const parts = () => ({ live, passwords, seal: sealing.tunnels?.seal, log });
+  const directory = new DirectoryLogins(context);
   return {
     gate: sealing,
+    start: async () => directory.watch(() => sealing.tunnels?.seal),
     describe: (status) => sealing.describe(status),
     startForNodes: async () =>
       isSealed(live.published.farm) && only.includes('http') ? context.startTunnelHttp(tunnelAddress) : undefined,
     nodeCalls: new Map<string, NodeCall>([
+      ...directory.calls(() => sealing.tunnels?.seal),
       ['/password/login', (request, node) => onLogIn(parts(), request, node.name)],
       ['/password/logout', (request, node) => onLogOut(parts(), request, node.name)],
       [pairKeysPath, (request, node) => onPairKeys(parts(), request, node)],

@@ -16,6 +16,7 @@ import { withAccounts } from '../../config/users/server-account-files.ts';
 import type { FarmStatus } from '../../nodes/machines/status.ts';
 import { isReporting } from '../../nodes/machines/status.ts';
 import type { NodeStatus } from '../../nodes/machines/status-response.ts';
+import { configurationStamp } from '../sssd/settings.ts';
 import { removeServerAccounts, syncControllerAccounts, syncServerAccounts } from './accounts.ts';
 import { sweepCheckpoints } from './checkpoints.ts';
 import { isConfigured, writeConfiguration } from './configuration.ts';
@@ -28,7 +29,7 @@ import { mungeKey, requireBatch } from './settings.ts';
 import { type BatchPowerRequest, mustStayOn, takePowerRequests } from './sleep.ts';
 import { changeState, isSlurmctldUp, requeueJobsOf, slurm, slurmNodes } from './slurm.ts';
 import { type SlurmImages, slurmImages } from './slurm-image.ts';
-import { isErrorLine, type Slurmctld, sssdStamp, startSlurmctld } from './slurmctld.ts';
+import { isErrorLine, type Slurmctld, startSlurmctld } from './slurmctld.ts';
 import { createPublicDirectory } from './sync-files.ts';
 
 export interface ControllerOptions {
@@ -183,7 +184,8 @@ class Controller {
     const { log } = this.options;
     // These directories are bind-mounted, so recreating one requires a restart.
     const boundInodes = [this.paths.rendered, this.paths.accounts].map((path) => statSync(path).ino);
-    const startKey = [version, serverName(farm), farm.networks[0]?.server, sssdStamp(farm), ...boundInodes].join(' ');
+    const sssdStamp = farm.sssd ? configurationStamp(farm.directory) : '';
+    const startKey = [version, serverName(farm), farm.networks[0]?.server, sssdStamp, ...boundInodes].join(' ');
     if (this.running?.settings === startKey) return;
     if (lastCrash !== undefined && !this.isStale && Date.now() < lastCrash.until) {
       throw new FarmError(

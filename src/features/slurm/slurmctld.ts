@@ -1,9 +1,7 @@
 // Runs munged and slurmctld on the server, chrooted into an overlay of the node image. Mounts and daemons end with this
 // process.
 import { spawn } from 'node:child_process';
-import { existsSync, readdirSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
-import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { shellProgram } from '../../base/shell.ts';
 import { type Farm, serverName } from '../../config/farm.ts';
@@ -40,15 +38,6 @@ export function hostsText(farm: Farm): string {
   const own = hostname();
   const server = `${farm.networks[0]?.server} ${[...new Set([serverName(farm), own, own.split('.')[0]])].join(' ')}`;
   return `${['127.0.0.1 localhost', server, ...farm.nodes.map(({ address, name }) => `${address} ${name}`)].join('\n')}\n`;
-}
-
-/** Returns a text that changes with SSSD's files, which the daemons copy at their start. */
-export function sssdStamp(farm: Farm): string {
-  const directory = sssdDirectory(farm.directory);
-  if (!farm.sssd || !existsSync(directory)) return '';
-  // An editor's hidden files must not restart the queue.
-  const names = readdirSync(directory, { recursive: true, encoding: 'utf8' }).filter((name) => !/(^|\/)\./.test(name));
-  return names.map((name) => statSync(join(directory, name), { throwIfNoEntry: false })?.ctimeMs).join();
 }
 
 /** Starts the daemons from the image version in `image`. `onLine` gets each line of their logs. */

@@ -1,23 +1,31 @@
-// Checks for `farm doctor` that SSSD has its configuration, and is in the nodes' images.
+// Checks for `farm doctor` that SSSD has its configuration, and is in the nodes' images or on the server.
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { unlessError } from '../../base/errors.ts';
 import { shellWord } from '../../base/shell.ts';
-import { imagesDirectory } from '../../config/directory.ts';
 import type { Farm } from '../../config/farm.ts';
+import { trustOf } from '../../config/trust.ts';
 import type { Finding } from '../../doctor/finding.ts';
 import type { DoctorContext } from '../../feature.ts';
 import { hasRecipe } from '../../image-store/make-image-hint.ts';
-import { imagesOf } from '../../overlays/file-owners.ts';
-import { sssdDirectory } from './settings.ts';
+import { currentRoot, imagesOf } from '../../overlays/file-owners.ts';
+import { serverFindings } from './on-server/findings.ts';
+import { runsOnServer, sssdDirectory } from './settings.ts';
 
 const check = 'sssd';
 
-export function doctor({ farm }: Pick<DoctorContext, 'farm'>): readonly Finding[] {
+export async function doctor({ farm, status }: Pick<DoctorContext, 'farm' | 'status'>): Promise<readonly Finding[]> {
   const path = join(sssdDirectory(farm.directory), 'sssd.conf');
+  if (runsOnServer(farm)) {
+    const faults = configurationFindings(farm, path);
+    return [...(faults.length > 0 ? faults : await serverFindings(farm, status)), ...imageSecretFindings(farm)];
+  }
   if (farm.sssd) return [...configurationFindings(farm, path), ...imageFindings(farm)];
-  if (!hasSlurm(farm) || !existsSync(path)) return [];
-  const message = "the nodes have an sssd.conf, but Slurm does not know the directory's users";
+  const isSealed = trustOf(farm).checksLogins;
+  if (!(hasSlurm(farm) || isSealed) || !existsSync(path)) return [];
+  const message = isSealed
+    ? `nothing uses ${path}, which the nodes of a sealed farm do not get`
+    : "the nodes have an sssd.conf, but Slurm does not know the directory's users";
   return [{ check, state: 'warn', message, hint: 'write `sssd: true` into farm.yaml' }];
 }
 
@@ -28,8 +36,10 @@ function hasSlurm(farm: Farm): boolean {
 
 function configurationFindings(farm: Farm, path: string): readonly Finding[] {
   if (existsSync(`${path}.hbs`)) {
-    const message = `${path}.hbs is a template, which Slurm's controller cannot use`;
-    return hasSlurm(farm) ? [{ check, state: 'bad', message, hint: 'make it a plain file, with mode 600' }] : [];
+    const message = `${path}.hbs is a template, which SSSD on the server cannot use`;
+    return hasSlurm(farm) || runsOnServer(farm)
+      ? [{ check, state: 'bad', message, hint: 'make it a plain file, with mode 600' }]
+      : [];
   }
   if (!existsSync(path))
     return [{ check, state: 'bad', message: `there is no ${path}`, hint: 'for an example, see: farm docs nodes/ldap' }];
@@ -38,7 +48,7 @@ function configurationFindings(farm: Farm, path: string): readonly Finding[] {
       {
         check,
         state: 'bad',
-        message: `others may read ${path}, so SSSD refuses it`,
+        message: `others may read ${path}${runsOnServer(farm) ? '' : ', so SSSD refuses it'}`,
         hint: `chmod 600 ${shellWord(path)}`,
       },
     ];
@@ -49,9 +59,23 @@ function configurationFindings(farm: Farm, path: string): readonly Finding[] {
   return [{ check, state: 'bad', message: `${path} does not start the services that logins need`, hint }];
 }
 
+/** An overlay cannot hide these files, since an image can also be downloaded whole. */
+function imageSecretFindings({ directory, nodes }: Farm): readonly Finding[] {
+  return imagesOf(nodes).flatMap((image) =>
+    ['/etc/sssd/sssd.conf', '/etc/krb5.keytab']
+      .filter((path) => existsSync(join(currentRoot(directory, image), path)))
+      .map((path) => ({
+        check,
+        state: 'warn',
+        message: `image ${image} has ${path}, which nodes do not need, and which can hold a password or key of the directory`,
+        hint: `remove the file from the image, and change that password or key`,
+      })),
+  );
+}
+
 function imageFindings({ directory, nodes }: Farm): readonly Finding[] {
   return imagesOf(nodes).flatMap((image): Finding[] => {
-    const root = join(imagesDirectory(directory), image, 'current', 'root');
+    const root = currentRoot(directory, image);
     if (!existsSync(root) || existsSync(join(root, 'usr/sbin/sssd'))) return [];
     return [
       {

@@ -4,11 +4,11 @@ import { installHint } from '../../image/distros/install-hint.ts';
 import type { Subject } from '../../image/distros/report.ts';
 import type { RootView } from '../../image/distros/root-view.ts';
 import { effectiveConfiguration, hasProgram, isEnabled, pamFiles, unitSetting } from '../../image/distros/traits.ts';
-import { packages } from './settings.ts';
+import { packages, runsOnNodes } from './settings.ts';
 import trialScript from './trial.sh' with { type: 'text' };
 
 export function imageSubjects(farm: Farm): readonly Subject[] {
-  return farm.sssd ? [subject] : [];
+  return runsOnNodes(farm) ? [subject] : [];
 }
 
 const subject: Subject = {

@@ -27,8 +27,14 @@ type PasswordUser = UserAccount & { readonly password: string };
 const newHashPattern = /^\$6\$[./0-9A-Za-z]{16}\$[./0-9A-Za-z]{86}$/;
 
 export const refusal = (status: number, message: string): HttpResponse => ({ kind: 'error', status, message });
-const wrongPassword = refusal(401, 'the password is wrong');
-const staleTicket = refusal(409, 'too much time has passed, or the password was changed in the meantime; try again');
+export const wrongPassword = refusal(401, 'the password is wrong');
+export const staleTicket = refusal(
+  409,
+  'too much time has passed, or the password was changed in the meantime; try again',
+);
+export const tooManyChecks = refusal(429, 'too many passwords from this PC are being checked; try again');
+export const tooManyGuesses = (waitMs: number): HttpResponse =>
+  refusal(429, `too many wrong passwords: wait ${Math.ceil(waitMs / 1000)} s, or use another PC`);
 
 export class NodePasswords {
   private readonly options: NodePasswordsOptions;
@@ -74,15 +80,15 @@ export class NodePasswords {
 
   /** Returns the user, or the refusal. Wrong guesses close only one way in, for one user on one node. */
   async authenticate(request: Request, node: string): Promise<PasswordUser | HttpResponse> {
-    const [name, claimed, password] = linesOf(request);
-    const origin = isFromRoot(request) && (claimed === 'console' || claimed === 'ssh') ? claimed : 'session';
+    const [name, , password] = linesOf(request);
+    const origin = originOf(request);
     const verdict = this.queue.add(`${node} ${origin}`, async () => {
       const user = this.enabledUser(name);
       if (user === undefined) return wrongPassword;
       // With the hash in the key, a new password from the teacher works at once.
       const key = `${node} ${origin} ${name} ${user.password}`;
-      const seconds = Math.ceil(this.guesses.waitMs(key) / 1000);
-      if (seconds > 0) return refusal(429, `too many wrong passwords: wait ${seconds} s, or use another PC`);
+      const waitMs = this.guesses.waitMs(key);
+      if (waitMs > 0) return tooManyGuesses(waitMs);
       if (await isPasswordOf(user.password, Buffer.from(password, 'latin1'))) {
         this.guesses.reset(key);
         // The user may have been locked during the check.
@@ -92,7 +98,7 @@ export class NodePasswords {
       this.options.log('warn', 'password.wrong', { user: name, node, origin });
       return wrongPassword;
     });
-    return verdict ?? refusal(429, 'too many passwords from this PC are being checked; try again');
+    return verdict ?? tooManyChecks;
   }
 
   private userNamed(name: string): UserAccount | undefined {
@@ -115,6 +121,12 @@ export class NodePasswords {
 
 export function isFromRoot({ port }: Request): boolean {
   return port !== undefined && port < 1024;
+}
+
+/** Returns where the password was typed. Only root is believed about that. */
+export function originOf(request: Request): 'console' | 'ssh' | 'session' {
+  const [, claimed] = linesOf(request);
+  return isFromRoot(request) && (claimed === 'console' || claimed === 'ssh') ? claimed : 'session';
 }
 
 /** Returns two lines and the rest, as bytes in latin1. */

@@ -3,7 +3,7 @@
 import { hmac, isSameSecret } from '../../base/secrets.ts';
 
 /** Less than src/features/sealed/templates/usr/lib/farm/report-logouts holds a login that waits for a new password. */
-const lifetimeMs = 600_000;
+export const ticketLifetimeMs = 600_000;
 
 export interface TicketSubject {
   readonly node: string;
@@ -12,7 +12,7 @@ export interface TicketSubject {
 }
 
 export function makeTicket(key: Buffer, subject: TicketSubject, now: number): string {
-  return signed(key, subject, Math.round(now + lifetimeMs));
+  return signed(key, subject, Math.round(now + ticketLifetimeMs));
 }
 
 export function isValidTicket(key: Buffer, subject: TicketSubject, now: number, ticket: string): boolean {

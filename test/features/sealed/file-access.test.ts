@@ -1,6 +1,7 @@
 // Tests which identities NFS accepts from a node of a sealed farm.
 import { describe, expect, it } from 'vitest';
 import { parseFarm } from '../../../src/config/config.ts';
+import type { NodeLogins } from '../../../src/config/node-trust.ts';
 import { LoginChecks } from '../../../src/features/sealed/file-access.ts';
 import { permits, type User } from '../../../src/protocols/nfs/access.ts';
 import type { Attributes } from '../../../src/vfs/tree.ts';
@@ -33,7 +34,7 @@ function readers(
   mode: number,
   node = 'n1',
 ): readonly string[] {
-  const check = new LoginChecks(farm, new Map([['n1', [1001]]])).of(node, sharedPath, access);
+  const check = new LoginChecks(farm, new Map([['n1', { uids: [1001] }]])).of(node, sharedPath, access);
   const object = { kind: 'file', uid, gid, mode } as Attributes;
   return (Object.keys(callers) as Caller[]).filter((name) => {
     const user = check(callers[name], object);
@@ -77,5 +78,21 @@ describe('in a node’s root', () => {
 
   it('an account of the image keeps its files', () => {
     expect(readers(undefined, 1003, 1003, 0o600)).toContain('a removed user');
+  });
+});
+
+describe('a user of a directory', () => {
+  const carol = { uid: 31_001, gid: 31_000, gids: [31_002, 2001] };
+  const file = { kind: 'file', uid: carol.uid, gid: carol.gid, mode: 0o644 } as Attributes;
+  const rootOf = (logins: NodeLogins) => new LoginChecks(farm, new Map([['n1', logins]])).of('n1', undefined, access);
+
+  it("has her files in a node's root closed when she has left", () => {
+    expect(rootOf({ uids: [], otherUids: [carol.uid] })(callers.root, file)).toBeUndefined();
+  });
+
+  it('loses a uid or gid that farm.yaml has got since her login', () => {
+    const check = rootOf({ uids: [], others: [carol, callers.bob].map((each) => ({ ...each, groups: each.gids })) });
+    expect(check(carol, file)).toEqual({ ...carol, gids: [31_002] });
+    expect(check(callers.bob, { ...file, uid: 1002 })).toBeUndefined();
   });
 });

@@ -42,6 +42,7 @@ const configPath = (): string => join(top, 'lab', 'farm.yaml');
 const config = (): string => readFileSync(configPath(), 'utf8');
 const seal = {
   loginsOf: () => [...logins],
+  directoryLoginsOf: () => [],
   logIn: async (_node: string, uid: number) => void logins.add(uid),
   logOut: async (_node: string, uid: number) => void logins.delete(uid),
 };

@@ -33,7 +33,7 @@ export const readPairKeys = objectParser(() => ({
 }));
 export type PairKeysReply = ReturnType<typeof readPairKeys>;
 
-/** `groups`: the user's supplementary groups in farm.yaml. */
+/** `groups`: the user's supplementary groups in farm.yaml, or in the directory. */
 const readLogin = objectParser(() => ({ uid: integer, gid: integer, groups: listOf(maxEntries, integer) }));
 export type Login = ReturnType<typeof readLogin>;
 

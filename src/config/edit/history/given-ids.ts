@@ -133,6 +133,11 @@ export class GivenIds {
     }
   }
 
+  /** Returns the names that each gid has had. */
+  groupNames(): ReadonlyMap<number, readonly string[]> {
+    return new Map([...this.gids].map((gid) => [gid, this.groups.get(gid)?.names ?? []]));
+  }
+
   forgetLogins(uids: ReadonlySet<number>): void {
     const logins = new Set([...uids].map((uid) => this.holders.get(uid)?.login));
     for (const uid of uids) this.holders.set(uid, { uid });

@@ -164,7 +164,7 @@ async function showStatus(command: Command): Promise<void> {
 
 /** Returns the services that `farm unit` has installed for this directory. */
 function installedServices(directory: string): readonly string[] {
-  return ['farm.service', 'farm-batch.service'].filter((name) =>
+  return ['farm.service', 'farm-batch.service', 'farm-sssd.service'].filter((name) =>
     namesFarm(unlessGone(() => readFileSync(join(unitsDirectory, name), 'utf8')) ?? '', directory),
   );
 }

@@ -36,8 +36,8 @@ export class SealedFarm {
     this.networkKeys = networkKeys;
   }
 
-  /** Creates the farm with this farm.yaml, less its network. */
-  async create(config: string): Promise<void> {
+  /** Creates the farm with this farm.yaml, less its network, and an image that also has `imageFiles`. */
+  async create(config: string, imageFiles: Readonly<Record<string, string>> = {}): Promise<void> {
     makeSpaces([this.space]);
     // Without an address of its own, a bridge takes that of a port, and changes it as machines come and go.
     ip('-n', this.space, 'link', 'add', 'eth1', 'address', '02:00:00:00:00:01', 'type', 'bridge');
@@ -46,7 +46,10 @@ export class SealedFarm {
     execFileSync(command, ['init', this.directory, '--interface', 'eth1', '--address', `${serverAddress}/24`]);
     this.configure(config);
     const files = { 'etc/passwd': 'root:x:0:0::/root:/bin/sh\n', 'etc/issue': 'Debian\n', 'var/tmp/README': '' };
-    this.version = await makeImage(join(this.directory, 'images'), { name: 'debian-13', files });
+    this.version = await makeImage(join(this.directory, 'images'), {
+      name: 'debian-13',
+      files: { ...files, ...imageFiles },
+    });
   }
 
   configure(config: string): void {
@@ -56,9 +59,9 @@ export class SealedFarm {
     renameSync(next, join(this.directory, 'farm.yaml'));
   }
 
-  async serve(): Promise<void> {
+  async serve(...options: readonly string[]): Promise<void> {
     const args = ['netns', 'exec', this.space, command, '-C', this.directory, 'serve', '--log-format', 'json'];
-    const child = spawn('ip', args, { stdio: ['ignore', 'pipe', 'inherit'] });
+    const child = spawn('ip', [...args, ...options], { stdio: ['ignore', 'pipe', 'inherit'] });
     this.server = child;
     this.events = [];
     createInterface({ input: child.stdout }).on('line', (line) => this.events.push(JSON.parse(line)));

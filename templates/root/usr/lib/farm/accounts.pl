@@ -63,27 +63,32 @@ sub hash_of {
     return crypt $password, '$6$' . join '', map { $digits[$_ % 64] } unpack 'C*', $bytes;
 }
 
-# Sends PAM's user and a password, and returns a ticket. The server counts guesses for each origin separately, so that
-# guesses over SSH or in another user's session do not close a PC's login screen.
+# Returns true unless PAM's user is one of the farm's own.
+sub is_from_directory { return !grep { $_ eq $ENV{PAM_USER} } split /\n/, text_of('/etc/farm/users') // '' }
+
+# Sends PAM's user and a password, and returns a ticket. The step is `login` or `check`. The server counts guesses for
+# each origin separately, so that guesses over SSH or in another user's session do not close a PC's login screen.
 sub send_password {
-    my ($path, $password) = @_;
+    my ($step, $password) = @_;
     my $service = $ENV{PAM_SERVICE};
     my $origin =
         $service eq 'sshd' ? 'ssh'
       : $service =~ /^(?:login|lightdm|gdm-password|sddm|xdm|greetd)$/ ? 'console'
       : 'session';
-    return post($path, $ENV{PAM_USER}, $origin, $password);
+    return post((is_from_directory() ? '/directory' : '/password') . "/$step", $ENV{PAM_USER}, $origin, $password);
 }
 
 # Sends the lines and returns the answer. Dies with a message for the user; an empty line stands for a wrong password.
-sub post {
-    my ($path, @lines) = @_;
+sub post { return post_within($timeout_seconds, @_) }
+
+sub post_within {
+    my ($seconds, $path, @lines) = @_;
     my $body = join "\n", @lines;
     my ($host, $port) = (text_of('/run/farm/boot.env') // '') =~ /^FARM_SERVER=([\d.]+)(?::(\d+))?$/m
       or die "/run/farm/boot.env does not name the server.\n";
     local $SIG{ALRM} = sub { die "The server $host does not answer.\n" };
     local $SIG{PIPE} = 'IGNORE';
-    alarm $timeout_seconds;
+    alarm $seconds;
     my $response = eval {
         my $socket = connect_to($host, $port // 80);
         syswrite $socket, "POST $path HTTP/1.0\r\nHost: $host\r\nContent-Length: " . length($body) . "\r\n\r\n$body"
