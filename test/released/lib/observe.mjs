@@ -321,6 +321,7 @@ if (isWhole) {
       { ...read, path: '/latest/..' },
     ]).slice(0, 6),
   );
+  farm.do('node', 'set', 'n1', '--tag', 'later', '--dry-run'); // asks for the upgrade step
   const before = readFileSync(join(directory, 'farm.yaml'), 'utf8').split('\n');
   const { status } = await run(['node', 'set', 'n1', '--tag', 'later']);
   const after = readFileSync(join(directory, 'farm.yaml'), 'utf8').split('\n');

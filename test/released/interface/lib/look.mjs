@@ -17,6 +17,7 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { takeUpgradeStep } from '../../lib/upgrade-step.mjs';
 import { env, Farm, makeWorld, on, server } from '../../lib/world.mjs';
 import { visit } from './commands.mjs';
 
@@ -123,6 +124,7 @@ const plain = (path) => path.replace(/\$\$[A-Z]+(=[^$]*)?\$\$/g, '');
 })('usr');
 
 // --- Exit statuses.
+takeUpgradeStep(directory);
 writeFileSync(join(directory, 'wrong.map'), '1 10.99.0.1 3\n');
 writeFileSync(join(directory, 'no.map'), 'this is no map\n');
 for (const line of linesOf('exit-statuses.txt')) {
