@@ -2,13 +2,14 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError, unlessError } from '../base/errors.ts';
+import { chownToDirectoryOwner } from '../base/files/owner.ts';
 import { replaceFile } from '../base/files/replace-file.ts';
 import { stateDirectory } from './directory.ts';
 
 /** The format that this version writes. */
 export const currentFormat = 2;
 
-function formatFile(directory: string): string {
+export function formatFile(directory: string): string {
   return join(stateDirectory(directory), 'format');
 }
 
@@ -28,4 +29,5 @@ export function storedFormat(directory: string): number {
 
 export function recordFormat(directory: string, format: number): void {
   replaceFile(formatFile(directory), `${format}\n`);
+  chownToDirectoryOwner(formatFile(directory), stateDirectory(directory));
 }

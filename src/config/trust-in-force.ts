@@ -3,6 +3,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError, unlessError } from '../base/errors.ts';
+import { chownToDirectoryOwner } from '../base/files/owner.ts';
 import { replaceFile } from '../base/files/replace-file.ts';
 import { stateDirectory } from './directory.ts';
 import { trustPolicies } from './features.ts';
@@ -26,7 +27,9 @@ export function trustInForce(directory: string): string | undefined {
 }
 
 export function recordTrust(directory: string, name: string): void {
-  if (trustInForce(directory) !== name) replaceFile(trustFile(directory), `${name}\n`);
+  if (trustInForce(directory) === name) return;
+  replaceFile(trustFile(directory), `${name}\n`);
+  chownToDirectoryOwner(trustFile(directory), stateDirectory(directory));
 }
 
 /** Returns true if a server has ever run in this farm. */

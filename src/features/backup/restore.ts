@@ -1,6 +1,6 @@
 // Restores a whole farm, one node's private tree, or one path.
 
-import { chownSync, existsSync, lstatSync, readdirSync, renameSync, statSync } from 'node:fs';
+import { chownSync, existsSync, lstatSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
 import { removeDefaultAcl } from '../../base/disk/system-calls.ts';
@@ -17,6 +17,7 @@ import { configFile, heldDirectory, privateDirectory, stateDirectory } from '../
 import { outerSharedPaths } from '../../config/disks/links.ts';
 import { requireDisks } from '../../config/disks/missing.ts';
 import type { Farm } from '../../config/farm.ts';
+import { formatFile } from '../../config/format.ts';
 import type { OnProgress } from '../../image/progress.ts';
 import { isHeld } from '../../roots/backup-hold.ts';
 import { installReplacement, removePrivate, replacementDirectory, wipePath } from '../../roots/private-directories.ts';
@@ -67,6 +68,8 @@ async function restoreFarmThrough(options: RestoreSettings, stage: string, to: s
   errors.push(...(await unpack(options, backup.id, { stage, to }, 'restore what nodes have written')));
   errors.push(...(await restoreArchive(options, { stage, to })));
   options.onProgress('make the state ready');
+  // A damaged number must not cost the whole farm, and the steps of a migration can be repeated.
+  if (errors.some((message) => message.startsWith(`${formatFile('/')}: `))) rmSync(formatFile(stage), { force: true });
   errors.push(...(await prepareState(stage)));
   const { uid, gid } = statSync(stateDirectory(stage));
   chownSync(to, uid, gid); // the user that runs the server

@@ -1,7 +1,7 @@
 // Prepares a restored farm's state for its server and any nodes that are still running.
 import { lstatSync, readdirSync, renameSync, rmSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
-import { errorMessage, unlessError } from '../../base/errors.ts';
+import { errorMessage, hasCode, unlessError } from '../../base/errors.ts';
 import { listDirectory } from '../../base/files/list-directory.ts';
 import { removeTree } from '../../base/files/remove-tree.ts';
 import {
@@ -11,6 +11,7 @@ import {
   privateDirectory,
   stateDirectory,
 } from '../../config/directory.ts';
+import { migrate } from '../../migrations/migrate.ts';
 import { privateTrees } from '../../roots/private-directories.ts';
 import { type Identity, identityOf } from '../../vfs/disk/object.ts';
 import { renumber } from '../../vfs/disk/renumber.ts';
@@ -19,11 +20,18 @@ import { seenFile } from './back-up.ts';
 import { missingCodes, readInventory } from './file-inventory.ts';
 import { installCopiedTargets } from './linked-parts.ts';
 
-/** Prepares the state in `farm` before a server starts. Returns a message per damaged part. */
+/** Prepares the state in `farm` before a server starts. Returns a message per damaged part. Throws `format.unknown`. */
 export async function prepareState(farm: string): Promise<readonly string[]> {
   installCopiedTargets(farm);
   installHeldFiles(heldDirectory(farm), stateDirectory(farm));
   const errors: string[] = [];
+  try {
+    migrate(farm);
+  } catch (error) {
+    // The rest would damage the journals of a newer format.
+    if (hasCode(error, ['format.unknown'])) throw error;
+    errors.push(`the conversion to this version's format: ${errorMessage(error)}`);
+  }
   for (const node of privateTrees(farm)) {
     await skipIdsAfterRestore(privateDirectory(farm, node)).catch((error: unknown) =>
       errors.push(`what ${node} has written: ${errorMessage(error)}`),

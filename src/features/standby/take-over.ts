@@ -14,6 +14,7 @@ import { configFile, locksJournal, stateDirectory } from '../../config/directory
 import type { Farm } from '../../config/farm.ts';
 import { trustOf } from '../../config/trust.ts';
 import { type ServerAddress, serverAddresses } from '../../host/server-addresses.ts';
+import { migrate } from '../../migrations/migrate.ts';
 import { MonitoredRecord, readMonitoredEntry } from '../../protocols/nlm/monitored.ts';
 import { openCheckedJournal } from '../../vfs/checked-journal.ts';
 import { carrierOf, onOwnNics } from './addresses.ts';
@@ -26,15 +27,17 @@ const probeCount = 4;
 
 /**
  * Leaves a farm directory that `farm serve` can serve, and returns the time of its state. A former server takes its own
- * files back, which have no such time. Throws `FarmError` `standby.*`.
+ * files back, which have no such time. Throws `FarmError` `standby.*` and `format.unknown`.
  */
 export async function takeOver(directory: string, clock: Clock): Promise<number | undefined> {
   const store = new StandbyStore(directory);
   if (store.hasFarm) return takeBack(directory, clock);
-  const wanted = serverAddresses(loadFarm(store.slotPath(completeCopy(store).slot)));
+  completeCopy(store); // without a copy, there may be no directory for the lock
+  const first = await store.exclusively(() => migratedCopy(store));
+  const wanted = serverAddresses(loadFarm(store.slotPath(first.slot)));
   await refuseWhileAnswered(await onOwnNics(wanted));
   const { slot, time, takenAs } = await store.exclusively(() => {
-    const copy = completeCopy(store);
+    const copy = migratedCopy(store);
     const taken = { ...copy, takenAs: copy.takenAs ?? nextTerm(copy.term, clock) };
     store.copy.write(taken);
     return taken;
@@ -50,6 +53,14 @@ export async function takeOver(directory: string, clock: Clock): Promise<number 
   }
   store.promote(slot);
   return time;
+}
+
+/** farm may have been upgraded since the last sync, and an interrupted take-over may have moved the state. */
+function migratedCopy(store: StandbyStore): Copy {
+  const copy = completeCopy(store);
+  const path = store.slotPath(copy.slot);
+  if (existsSync(stateDirectory(path))) migrate(path);
+  return copy;
 }
 
 function completeCopy(store: StandbyStore): Copy {
