@@ -8,6 +8,9 @@ import { fsyncAsync } from './async-fs.ts';
 /** A directory's `default` ACL is the one that new objects in it inherit (acl(5)). */
 export type AclKind = 'access' | 'default';
 
+/** A buffer must end with a zero byte. */
+type NativePath = string | Buffer;
+
 const prototypes = {
   getxattr: 'long getxattr(const char *path, const char *name, void *value, size_t size)',
   setxattr: 'int setxattr(const char *path, const char *name, const void *value, size_t size, int flags)',
@@ -94,14 +97,14 @@ function aclIn(value: Buffer, size: number): Buffer {
  * Returns an ACL as its extended attribute, which is empty if there is none. The kernel clears as many bytes as it is
  * offered, so a first call only asks whether there is an ACL. An error counts only if the second call has it too.
  */
-export async function readAcl(path: string, kind: AclKind): Promise<Buffer> {
+export async function readAcl(path: NativePath, kind: AclKind): Promise<Buffer> {
   if (isAbsent(await call('getxattr', path, attributeOf(kind), null, 0))) return noAcl;
   const value = Buffer.allocUnsafeSlow(maxAttributeBytes);
   return aclIn(value, await call('getxattr', path, attributeOf(kind), value, value.length));
 }
 
 /** Like `readAcl`, for an ACL that the kernel is known to have in memory. */
-export function readAclSync(path: string, kind: AclKind): Buffer {
+export function readAclSync(path: NativePath, kind: AclKind): Buffer {
   if (isAbsent(callSync('getxattr', path, attributeOf(kind), null, 0))) return noAcl;
   const value = Buffer.allocUnsafeSlow(maxAttributeBytes);
   return aclIn(value, callSync('getxattr', path, attributeOf(kind), value, value.length));

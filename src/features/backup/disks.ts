@@ -13,7 +13,7 @@ import {
   readRecords,
   type SeenDirectory,
 } from '../../config/disks/records.ts';
-import { outdatedCopies } from '../../config/disks/replaced/outdated.ts';
+import { acceptLossHint, outdatedCopies } from '../../config/disks/replaced/outdated.ts';
 import type { Farm } from '../../config/farm.ts';
 
 export interface DiskSurvey {
@@ -54,7 +54,13 @@ export function surveyDisks(
   const lostMounts = before.mounts.filter((seen) => isUnmounted(seen.path) && isReplaced(seen));
   const lostParts = before.parts.filter((seen) => empty.includes(seen.path) && isReplaced(seen));
   const reasons = new Map([
-    ...outdatedCopies(top).map(({ path }) => [join(top, path), 'it is an outdated copy; see farm doctor'] as const),
+    ...outdatedCopies(top).map(
+      ({ path }) =>
+        [
+          join(top, path),
+          `it was moved or replaced, and lacks files; to give those up, run ${acceptLossHint(path)}`,
+        ] as const,
+    ),
     ...lostParts.map(({ path }) => [join(top, path), 'the directory that had its files is gone'] as const),
     ...lostMounts.map(({ path }) => [path, 'the disk is not mounted, but it was earlier'] as const),
     ...fstabPoints(fstab)

@@ -1,7 +1,9 @@
-// Finds out whether a directory has everything that the one it replaces has, by the attributes that rsync compares.
+// Finds out whether a directory has everything that the one it replaces has, by the attributes that rsync compares
+// and by ACLs. A copy without its ACL gives the rights of the mask to the file's group.
 import type { BigIntStats } from 'node:fs';
 import { lstat, readdir, readlink } from 'node:fs/promises';
 import { systemCode } from '../../../base/errors.ts';
+import { aclText } from './acl-text.ts';
 
 export interface Comparison {
   readonly original: string;
@@ -28,6 +30,7 @@ export interface Difference {
  */
 export async function* differences(comparison: Comparison): AsyncGenerator<Difference> {
   const isIncluded = (name: string): boolean => name !== 'lost+found' && comparison.includes?.(name) !== false;
+  if (await topAclsDiffer(comparison)) yield { path: '/.', isUnread: false };
   const directories = [''];
   for (let directory = directories.pop(); directory !== undefined; directory = directories.pop()) {
     const names = await orUndefined(readdir(below(comparison.original, directory), 'latin1'));
@@ -40,6 +43,17 @@ export async function* differences(comparison: Comparison): AsyncGenerator<Diffe
         directories.push(path);
     }
   }
+}
+
+/** A top without ACLs is not compared, since that of a new disk has another owner and mode. */
+async function topAclsDiffer({ original, copy }: Comparison): Promise<boolean> {
+  const [former, now] = await Promise.all(
+    [original, copy].map(async (top) => {
+      const path = below(top, '/.');
+      return await orUndefined(lstat(path, { bigint: true }).then((stat) => aclText(path, stat)));
+    }),
+  );
+  return former !== undefined && former !== '' && former !== now;
 }
 
 async function isDirectory(top: string, path: string): Promise<boolean> {
@@ -64,6 +78,8 @@ export async function compareEntry(comparison: Comparison, path: string): Promis
     const targets = await Promise.all([originalPath, copyPath].map((each) => orUndefined(readlink(each, 'latin1'))));
     if (targets[0] !== targets[1]) return 'differs';
   }
+  const acls = await orUndefined(Promise.all([aclText(originalPath, original), aclText(copyPath, copy)]));
+  if (acls === undefined || acls[0] !== acls[1]) return 'differs';
   comparison.onMatch?.(original, copy);
   return original.isDirectory() ? 'directory' : 'same';
 }

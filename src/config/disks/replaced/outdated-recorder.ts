@@ -9,6 +9,7 @@ import { replaceFile } from '../../../base/files/replace-file.ts';
 import type { Log } from '../../../base/log.ts';
 import { identityOf } from '../../../vfs/disk/object.ts';
 import { outdatedDirectory, stateDirectory } from '../../directory.ts';
+import { aclText } from './acl-text.ts';
 import { below, type Comparison, compareEntry, differences, orUndefined } from './compare-copy.ts';
 import type { HeldDirectory } from './held-directory.ts';
 import type { LackingObject, OutdatedRecord } from './outdated.ts';
@@ -125,7 +126,9 @@ export class OutdatedRecorder {
 async function describe(directory: string, path: string): Promise<LackingObject | undefined> {
   const found = await orUndefined(lstat(below(directory, path), { bigint: true }));
   if (found === undefined) return undefined;
+  const acls = await orUndefined(aclText(below(directory, path), found));
+  if (acls === undefined) return undefined;
   const { mode, uid, gid, size, mtimeNs } = found;
   const target = found.isSymbolicLink() ? await orUndefined(readlink(below(directory, path), 'latin1')) : undefined;
-  return { path, mode: `${mode}`, uid: `${uid}`, gid: `${gid}`, size: `${size}`, mtimeNs: `${mtimeNs}`, target };
+  return { path, mode: `${mode}`, uid: `${uid}`, gid: `${gid}`, size: `${size}`, mtimeNs: `${mtimeNs}`, target, acls };
 }

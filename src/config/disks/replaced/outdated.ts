@@ -19,6 +19,7 @@ import { printable } from '../../../base/printable.ts';
 import { shellWord } from '../../../base/shell.ts';
 import { outdatedDirectory } from '../../directory.ts';
 import { identityAt } from '../records.ts';
+import { aclTextSync } from './acl-text.ts';
 import { isSameVersion } from './compare-copy.ts';
 
 const readRecord = objectParser(() => {
@@ -38,6 +39,7 @@ const readRecord = objectParser(() => {
         size: digits,
         mtimeNs: digits,
         target: optional(anyText),
+        acls: anyText,
       }),
     ),
     /** False if more may be lacking. */
@@ -119,7 +121,8 @@ function recordIn(file: string): OutdatedRecord | undefined {
   }
 }
 
-function hasObject(directory: string, { path, mode, uid, gid, size, mtimeNs, target }: LackingObject): boolean {
+function hasObject(directory: string, object: LackingObject): boolean {
+  const { path, mode, uid, gid, size, mtimeNs, target, acls } = object;
   const place = Buffer.concat([Buffer.from(directory), Buffer.from(path, 'latin1')]);
   const version = {
     mode: BigInt(mode),
@@ -128,10 +131,9 @@ function hasObject(directory: string, { path, mode, uid, gid, size, mtimeNs, tar
     size: BigInt(size),
     mtimeNs: BigInt(mtimeNs),
   };
-  return examined(
-    () =>
-      isSameVersion(version, lstatSync(place, { bigint: true })) &&
-      (target === undefined || readlinkSync(place, 'latin1') === target),
-    false,
-  );
+  return examined(() => {
+    const found = lstatSync(place, { bigint: true });
+    if (!isSameVersion(version, found) || aclTextSync(place, found) !== acls) return false;
+    return target === undefined || readlinkSync(place, 'latin1') === target;
+  }, false);
 }

@@ -41,7 +41,7 @@ export function replacementObstacles(farm: string, directory: HeldDirectory, eff
     ];
   const text = (file: string): ObstacleText => ({
     message: `${name} was replaced or unmounted under the running server, and what is there now lacks ${file}, or has another version of it; ${effect}`,
-    hint: `until the server ends, all that nodes have saved is in ${directory.ownPath}. ${restart}. Otherwise undo the mount, unmount or move, or complete the copy, and the server goes on by itself: ${copyCommand(directory)}`,
+    hint: `until the server ends, all that nodes have saved is in ${directory.ownPath}. ${restart}. If only modes or ACLs differ, copy with rsync -aHAXux. Otherwise undo the mount, unmount or move, or complete the copy, and the server goes on by itself: ${copyCommand(directory)}`,
   });
   const file = Buffer.from(replacement.path.slice(1), 'latin1').toString();
   return [{ ...obstacle(text(file)), anonymous: text('a file') }];
