@@ -54,8 +54,22 @@ export class Sealing implements NodeGate {
     const { live, runningNodes } = this.options;
     if (this.isWanted() !== isSealed(live.published.farm) && runningNodes().length === 0)
       await this.publish(this.isWanted());
-    if (isSealed(live.published.farm)) this.tunnels = await TunnelService.start(this.options);
-    else await this.removeLeftovers();
+    if (isSealed(live.published.farm)) await this.resumeTunnels();
+    if (this.tunnels === undefined) await this.removeLeftovers();
+  }
+
+  /** No node has a root without the tunnels, so `sealed: false` waits for none if they cannot be made. */
+  private async resumeTunnels(): Promise<void> {
+    const { log } = this.options;
+    try {
+      this.tunnels = await TunnelService.start(this.options);
+    } catch (error) {
+      if (this.isWanted()) throw error;
+      const hint = '`sealed: false` takes effect now; restart the nodes that have booted sealed';
+      log('error', 'sealed.failed', { error: errorMessage(error), hint });
+      await this.publish(false);
+      log('info', 'sealed.changed', { sealed: false });
+    }
   }
 
   /** Removes the tunnel of a server that was killed while the farm was sealed. */

@@ -1,5 +1,5 @@
 // Tests what a farm.yaml without the key `sealed` means, and that a server never goes on open instead of sealed.
-import { mkdirSync, rmSync } from 'node:fs';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { tunnelAddress } from '../../../../src/cluster/tunnel.ts';
@@ -61,6 +61,25 @@ it('starts with the new setting if no node runs', async () => {
   await lab.serve();
   expect(nfsListeners()).not.toContain(serverAddress);
   expect(lab.text('state/trust')).toBe('sealed\n');
+});
+
+it('starts with `sealed: false` if the tunnels that a node may still use cannot be made', async () => {
+  await lab.create(`sealed: false\n${nodes}`);
+  await lab.serve();
+  expect(
+    (
+      await lab
+        .plugIn(...node)
+        .nfs(serverAddress)
+        .mount(`/debian-13/${lab.version}`)
+    ).status,
+  ).toBe(0);
+  await lab.stop();
+  writeFileSync(join(lab.directory, 'state/trust'), 'sealed\n');
+  mkdirSync(join(lab.directory, 'state/tunnels'));
+  await lab.serve();
+  expect(nfsListeners()).toContain(`${serverAddress}:2049`);
+  expect(lab.text('state/trust')).toBe('open\n');
 });
 
 it('serves no node if the tunnels cannot be made, until the change is taken back', async () => {
