@@ -1,13 +1,18 @@
 // Format 1 has state/trust. Up to 0.6.0, a server that started applied `sealed` from farm.yaml at once. That key may have
-// been changed for the upgrade, so only the state tells how the running nodes have booted.
-import { statSync } from 'node:fs';
+// been changed for the upgrade, so it is the state that tells how the running nodes have booted.
+import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { stateDirectory } from '../config/directory.ts';
+import { parseDocument } from 'yaml';
+import { unlessError } from '../base/errors.ts';
+import { configFile, stateDirectory } from '../config/directory.ts';
 import { hasServed, recordTrust, trustInForce } from '../config/trust-in-force.ts';
 import { readObserved } from '../nodes/machines/boot-state-store.ts';
 
 /** The most by which a step of the clock may date a sealed boot after the record of its tunnel. */
 const clockSlackMs = 600_000;
+
+/** A boot that no DHCP request announces is dated by its first call through the tunnel, which comes within this time. */
+const firstCallMs = 30_000;
 
 export function recordTrustInForce(directory: string): void {
   if (!hasServed(directory) || trustInForce(directory) !== undefined) return;
@@ -19,5 +24,13 @@ function wasSealed(directory: string): boolean {
   const tunnels = statSync(join(stateDirectory(directory), 'tunnels'), { throwIfNoEntry: false });
   if (tunnels === undefined) return false;
   const withRoots = readObserved(directory).machines.filter(({ reached }) => reached.root !== undefined);
-  return withRoots.every(({ bootedAt = 0 }) => bootedAt < tunnels.mtimeMs + clockSlackMs);
+  // In a farm that is not meant to be sealed, a later boot shows that a trial of the seal has been taken back.
+  const slackMs = asksForSeal(directory) ? clockSlackMs : firstCallMs;
+  return withRoots.every(({ bootedAt = 0 }) => bootedAt < tunnels.mtimeMs + slackMs);
+}
+
+/** Reads the key alone, because what an absent one means depends on this step. */
+function asksForSeal(directory: string): boolean {
+  const text = unlessError(['ENOENT'], () => readFileSync(join(directory, configFile), 'utf8')) ?? '';
+  return parseDocument(text, { uniqueKeys: false }).get('sealed') === true;
 }

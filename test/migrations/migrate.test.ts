@@ -52,6 +52,19 @@ it.each([
 });
 
 it.each([
+  ['name: lab', 'open'],
+  ['sealed: false', 'open'],
+  ['sealed: true', 'sealed'],
+])('takes a boot soon after the last tunnel, in a farm with `%s`, for one that is %s', async (line, trust) => {
+  const directory = farmWith({ tunnels: '' });
+  writeFileSync(join(directory, 'farm.yaml'), `${line}\n`);
+  utimesSync(join(directory, 'state/tunnels'), sealedAtMs / 1000, sealedAtMs / 1000);
+  await noteBoot(directory, sealedAtMs + 180_000, ['dhcp', 'root']);
+  migrate(directory);
+  expect(trustInForce(directory)).toBe(trust);
+});
+
+it.each([
   [0o600, 0o600],
   [0o644, 0o644],
 ])('gives a packed root a mode that follows from those of its files (%#)', async (mode, packedMode) => {
