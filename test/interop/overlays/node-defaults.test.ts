@@ -55,6 +55,13 @@ it('a user keeps the store that she has beside that directory', () => {
   expect(storesAfter('by 1001 mkdir -m 0700 /mnt/containers-1001')).toBe('/mnt/containers-1001 1001 700');
 });
 
+it('a user keeps the store that Podman has made for her before root could', () => {
+  const before = `by 1001 sh -c 'umask 077; mkdir -p /mnt/farm-containers/1001/volumes'`;
+  expect(storesAfter(before, '"$stores" 1002; ls /mnt/farm-containers/1001')).toBe(
+    'volumes\n/mnt/farm-containers/1001 1001 700',
+  );
+});
+
 it.each([
   ['rw', '4.1'],
   ['vers=4', '4.1'],
