@@ -127,7 +127,7 @@ describe('a quota', () => {
 it('a call that was waiting at shutdown does not open its tree again', async () => {
   const { directory, views } = openFarm();
   await views.close();
-  expect(() => views.mount(n1, '/test/000000000001', 700)).toThrow('the call must wait');
+  expect(() => views.mount(n1, '/', 700)).toThrow('the call must wait');
   await views.close();
   expect(readdirSync(join(directory, 'state', 'private'))).toEqual([]);
 });

@@ -147,8 +147,8 @@ it('a farm without state, as git clones it, is told that it needs its key', () =
 });
 
 it('a restore has a huge sparse file, and names a disk that would hide it', { timeout: 240_000 }, () => {
-  const backUp = /* sh */ `mkdir -p -m 750 lab/shared/home/ann; cd lab/shared/home/ann; echo data >giant; truncate -s 1T giant
-    chown 1500 . giant; cd "$OLDPWD"; echo secret >password; farm backup --to usb --password-file password`;
+  const backUp = /* sh */ `install -d -m 750 lab/shared/home/ann; cd lab/shared/home/ann || exit; echo data >giant; truncate -s 1T giant
+    chown 1500 . giant; cd "$OLDPWD" || exit; echo secret >password; farm backup --to usb --password-file password`;
   expect(run(backUp)).toMatch(/status 0$/);
   const whole = run('farm restore --from usb --password-file password --to new', 'new/shared');
   expect(whole).toMatch(/new.shared, which would hide.*status 0$/s);

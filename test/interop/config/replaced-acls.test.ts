@@ -22,7 +22,7 @@ it.each([
 ])('a copy needs the ACL of %s', async (_, setAcl, path) => {
   const farm = mkdtempSync(join(top, 'lab-'));
   const sh = (script: string) => execFileSync('sh', ['-ec', script], { cwd: farm });
-  sh(/* sh */ `mkdir -p state shared/home/class; touch state/key; cd shared/home
+  sh(/* sh */ `mkdir -p state shared/home/class; touch state/key; cd shared/home || exit
     touch class/essay "$(printf 'caf\\351')"; ln -s nowhere link; ${setAcl}`);
   const directory = new HeldDirectory(join(farm, 'shared/home'));
   const isAdopted = () => directory.isSuperseded({ signal: new AbortController().signal });

@@ -36,7 +36,7 @@ export async function serverFindings(farm: Farm, status: Pick<FarmStatus, 'servi
   const findings = [
     ...(absent === undefined
       ? (await Promise.all(addresses.map((address) => addressFindings(address, authorities)))).flat()
-      : [bad(`there is no ${absent}`, "copy the certificate that sssd.conf names there")]),
+      : [bad(`there is no ${absent}`, 'copy the certificate that sssd.conf names there')]),
     ...(/^\s*access_provider\s*=|^\s*id_provider\s*=\s*ad\b/m.test(text) || text === '' ? [] : [admitsAll]),
     ...(status.serving ? await daemonFindings(farm) : []),
   ];
