@@ -19,7 +19,6 @@ import { type CommandResult, runCommand } from './run-command.ts';
 
 const config = `name: lab
 sealed: false
-sealed: false
 networks: { main: { interface: eth1, address: 10.11.0.1/24 } }
 profiles: { default: { image: small, shared: [/home] } }
 `;

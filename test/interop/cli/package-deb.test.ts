@@ -86,7 +86,7 @@ describe('the Debian package', () => {
   it('declares its dependencies', () => {
     const field = (name: string): string => dpkg('-f', deb, name).trim();
     expect([field('Version'), field('Architecture')]).toEqual([version, 'all']);
-    expect(field('Depends')).toBe('iproute2');
+    expect(field('Depends')).toBe('iproute2, nftables, wireguard-tools');
     expect(field('Recommends').split(', ')).toEqual(
       expect.arrayContaining(['mmdebstrap', 'squashfs-tools', 'openssh-client']),
     );

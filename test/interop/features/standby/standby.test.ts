@@ -196,11 +196,10 @@ describe.skipIf(!isRoot)('a second server', { timeout: 240_000 }, () => {
   });
 
   it('does not let a restored backup replace the copy', async () => {
-    expect(
-      await one.run(
-        'echo secret >/srv/password; farm -C /srv/lab backup --to /srv/backups --password-file /srv/password',
-      ),
-    ).toMatch(/status 0$/);
+    one.put('../password', 'secret\n');
+    expect(await one.run('farm -C /srv/lab backup --to /srv/backups --password-file /srv/password')).toMatch(
+      /status 0$/,
+    );
     const from = '--from /srv/backups --password-file /srv/password';
     expect(await one.run(`farm restore ${from} --to /srv/restored`)).toContain('two is no longer synced');
     expect(await one.run('farm -C /srv/restored standby sync')).toMatch(/has no standby.*status 2$/s);
@@ -284,6 +283,7 @@ describe.skipIf(!isRoot)('a second server', { timeout: 240_000 }, () => {
     serving.child.kill();
     await serving.ended;
     network.cutPower('n1');
+    rmSync(two.at('state/observed')); // or the seal would wait five minutes for n1
     plugInNode('n2', 2);
     two.put('farm.yaml', readFileSync(two.at('farm.yaml'), 'utf8').replace('sealed: false', 'sealed: true'));
     serving = two.startUnit('farm.service');
