@@ -47,6 +47,7 @@ it('gives nodes no hashes', () => {
 describe('the server', () => {
   it.each([
     ['login', 'n1', 'setsid --wait --ctty login ann', ['secret-ann', 'whoami']],
+    ['login after a typo', 'n1', 'setsid --wait --ctty login ann', ['typo', 'ann', 'secret-ann', 'whoami']],
     ['su', 'n1', as('bob', 'su ann -c whoami'), ['secret-ann']],
     ['sshd', 'n2', 'ssh ann@n2 whoami', ['secret-ann']],
   ] as const)('checks the password for %s, and has the login until its end', async (_, node, line, answers) => {
