@@ -5,6 +5,7 @@ import { followEdits } from '../config/edit/history/follow-edits.ts';
 import type { Heir } from '../config/edit/history/heirs.ts';
 import { subordinateRanges } from '../config/edit/history/subordinate-ranges.ts';
 import type { Farm } from '../config/farm.ts';
+import { trustOf } from '../config/trust.ts';
 import { readServerAccounts } from '../config/users/server-account-files.ts';
 import { withServerAccounts } from '../config/users/server-accounts.ts';
 import type { OverlaySource } from '../templating/render.ts';
@@ -44,7 +45,9 @@ export function readFarm(request: FarmReadRequest): FarmReading {
   const { directory, builtinOverlays, accounts, key, trust, before, keepsHistory = false } = request;
   const loaded = loadFarm(directory);
   const nfs = request.nfsdPaths === undefined ? loaded.nfs : { ...loaded.nfs, nfsdPaths: request.nfsdPaths };
-  const written = { ...loaded, nfs, trust: trust ?? loaded.trust };
+  const inForce = { trust: trust ?? loaded.trust };
+  const sshBetweenNodes = loaded.sshBetweenNodes && trustOf(inForce).trustsAddresses;
+  const written = { ...loaded, ...inForce, nfs, sshBetweenNodes };
   const found = readServerAccounts(written, accounts);
   const merged = found === undefined ? written : withServerAccounts(written, found);
   const { farm, heirs, warnings: historyWarnings } = followEdits(merged, keepsHistory);

@@ -1,5 +1,14 @@
 // Tests that the server reloads when farm.yaml or the overlays change, including through symlinks.
-import { appendFileSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  mkdirSync,
+  mkdtempDisposableSync,
+  mkdtempSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -8,6 +17,7 @@ import { mac } from '../../src/base/addresses.ts';
 import { silentLog } from '../../src/base/log.ts';
 import { addNodes } from '../../src/config/edit/add-nodes.ts';
 import { initFarm } from '../../src/config/edit/init-farm.ts';
+import { recordTrust } from '../../src/config/trust-in-force.ts';
 import { LiveFarm, type Published } from '../../src/overlays/live.ts';
 
 it('the farm reloads when the target of a symlinked farm.yaml changes', async () => {
@@ -54,4 +64,13 @@ it('the served farm ignores writes to the target of an overlay symlink', async (
   expect(changes).toHaveLength(1);
   live.close();
   rmSync(top, { recursive: true });
+});
+
+it('nodes do not trust each other for ssh while `sealed: false` waits', () => {
+  using top = mkdtempDisposableSync(join(tmpdir(), 'farm-live-'));
+  const directory = top.path;
+  initFarm(directory, { interface: 'eth1', address: '10.11.0.1/24', switches: { sealed: false } }, []);
+  recordTrust(directory, 'sealed');
+  const live = new LiveFarm({ directory, builtinOverlays: [], programFiles: [], log: silentLog, keepsHistory: true });
+  expect(live.published.farm).toMatchObject({ trust: 'sealed', sshBetweenNodes: false });
 });
