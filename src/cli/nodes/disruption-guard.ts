@@ -76,8 +76,8 @@ async function statusIfKnown(directory: string): Promise<FarmStatus | undefined>
 }
 
 /**
- * The status lags behind a power cut, and is old if no server runs. So a node counts as running only if a server says
- * so and the node answers, and as off only if neither is true.
+ * The status lags behind a power cut, and is old if no server runs. So a node counts as running only if it answers
+ * and no server has found it silent, and as off only if neither it nor a server says otherwise.
  */
 async function sortByState<Entry extends { readonly node: Node }>(
   affected: readonly Entry[],
@@ -90,7 +90,7 @@ async function sortByState<Entry extends { readonly node: Node }>(
     if (seen === undefined) return 'off';
     const isBooted = bootedStages.includes(seen.stage);
     const answers = (isBooted || seen.stage === 'silent') && (await isOnNetwork(node));
-    if (status.serving && isBooted && answers) return 'running';
+    if (answers && (isBooted || !status.serving)) return 'running';
     return answers || (status.serving && isRunning(seen, Date.now())) ? 'doubtful' : 'off';
   });
   return {

@@ -88,14 +88,28 @@ export function nodeRename(): Command {
   )
     .argument('<names>', 'new name, or one per node: rack1n[1-20]')
     .option(...dryRunOption)
-    .action(async (set: string, to: string, { dryRun = false, ...exclude }: ChangeOptions, command: Command) => {
-      const directory = farmDirectory(command);
-      const edited = await nameNodes(directory, chosenNodes(exclude, [set]), to, dryRun, runningNodesGuard({ dryRun }));
-      if (dryRun) return printDryRun(edited);
-      process.stdout.write(table([...edited.names].map(([from, now]) => [from, '->', now])));
-      warnOfOldNames(directory, edited.names);
-      warnOfEdit(directory, edited);
-    });
+    .option(...forceOption)
+    .action(
+      async (
+        set: string,
+        to: string,
+        { dryRun = false, force = false, ...exclude }: ChangeOptions,
+        command: Command,
+      ) => {
+        const directory = farmDirectory(command);
+        const edited = await nameNodes(
+          directory,
+          chosenNodes(exclude, [set]),
+          to,
+          dryRun,
+          runningNodesGuard({ force, dryRun }),
+        );
+        if (dryRun) return printDryRun(edited);
+        process.stdout.write(table([...edited.names].map(([from, now]) => [from, '->', now])));
+        warnOfOldNames(directory, edited.names);
+        warnOfEdit(directory, edited);
+      },
+    );
 }
 
 export function nodeRemove(): Command {

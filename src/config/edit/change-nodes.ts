@@ -118,7 +118,7 @@ export function assertDataMovable(
     throw new FarmError(
       'node.serving',
       `the running server is using the private files of ${foldNames(held)}, which are stored under the old name`,
-      'stop farm serve, rename, and start it again',
+      'shut those nodes down, stop farm serve, rename, and start it again',
     );
   }
   const reader = lockHolder(backupHolder(directory));

@@ -1,6 +1,7 @@
 // Tells what a change of farm.yaml does to a node that was running before it. Pure.
 import { type Farm, macsOf, type Node } from '../../config/farm.ts';
 import { indexFarm } from '../../config/registry.ts';
+import { trustOf } from '../../config/trust.ts';
 
 export interface Disruption {
   /** The change, as in `its address changes`. */
@@ -24,6 +25,8 @@ export function disruptionFinder(farm: Farm, movesFiles: boolean): (node: Node) 
     if (served === undefined || (served !== named && served.id !== node.id))
       return cutOff(node, named === undefined ? 'it is removed from farm.yaml' : 'its address changes');
     if (served.network.server !== node.network.server) return cutOff(node, "the server's address changes");
+    // A node's tunnel is stored under its name.
+    if (served.name !== node.name && !trustOf(farm).trustsAddresses) return cutOff(node, 'its name changes');
     const identity = otherIdentity(node, served, movesFiles);
     return identity?.losesFiles ? identity : (lostAccess(node, served) ?? identity ?? otherMac(node, served));
   };

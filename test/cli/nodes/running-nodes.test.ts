@@ -20,6 +20,7 @@ import { printedBy } from './printed.ts';
 
 /** Nodes with loopback addresses answer. */
 const start = `name: lab
+sealed: false
 networks:
   main: { interface: eth1, address: 127.77.0.1/24, range: 127.77.0.11-127.77.0.99 }
 profiles:
@@ -146,9 +147,12 @@ describe('a command', () => {
     expect(await node('remove n1')).toMatch(/^warning: n1 may be running.*removed n1/s);
   });
 
-  it('warns without a server only of a node that answers', async () => {
+  it('refuses without a server only for a node that answers', async () => {
+    await server.edit('sealed: false', 'sealed: true');
     await server.stop();
-    expect(await node('set n1 ip=127.77.0.50')).toMatch(/^warning: n1 may be running/);
+    for (const words of ['set n1 ip=127.77.0.50', 'rename n1 pc1'])
+      await expect(node(words)).rejects.toMatchObject({ code: 'node.running' });
+    expect(await node('rename n1 pc1 --force')).toContain('n1 is running');
     await moveOutOfReach();
     expect(await node('set ram id=9')).toBe('');
   });
