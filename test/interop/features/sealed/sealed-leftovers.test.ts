@@ -13,7 +13,7 @@ it('an open server removes the tunnel, routing rule and filter of a killed seale
   await lab.stop('SIGKILL');
   expect(await state()).toMatch(/inet 198\.19\.0\.1.*from 198\.19\.0\.1.*farm_sealed/s);
 
-  lab.configure('');
+  lab.configure('sealed: false\n');
   await lab.serve();
   expect(await state()).not.toMatch(/198\.19\.0\.1|farm_sealed/);
 });
