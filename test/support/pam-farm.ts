@@ -147,7 +147,7 @@ export class PamFarm {
     let typed = 0;
     child.stdout.setEncoding('utf8').on('data', (text: string) => {
       screen += text;
-      const asked = screen.match(/password: |^n\d login: |\$ /gim)?.length ?? 0;
+      const asked = screen.match(/password: |(?<!Last) login: |\$ /gi)?.length ?? 0;
       for (; typed < asked; typed++) child.stdin.write(typed < answers.length ? `${answers[typed]}\r` : '\x04');
     });
     const [status] = await once(child, 'close');
