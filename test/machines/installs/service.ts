@@ -163,11 +163,15 @@ function generatedUnits(): void {
     expect(await leased()).toBe('10.44.0.77 from 10.44.0.1');
     await until('systemctl -q is-active farm');
     const CAP_NET_RAW = 13;
+    const CAP_NET_ADMIN = 12;
+    const CAP_NET_BIND_SERVICE = 10;
+    /** The capabilities of a sealed farm's server, which makes its tunnels itself. */
+    const sealedCapabilities = 2 ** CAP_NET_RAW + 2 ** CAP_NET_ADMIN + 2 ** CAP_NET_BIND_SERVICE;
     expect(
       await server.run(
         'pid=$(systemctl show farm -p MainPID --value); ps -o user= -p $pid; grep CapEff /proc/$pid/status',
       ),
-    ).toBe(`farm\nCapEff:\t${(2 ** CAP_NET_RAW).toString(16).padStart(16, '0')}`);
+    ).toBe(`farm\nCapEff:\t${sealedCapabilities.toString(16).padStart(16, '0')}`);
   });
 
   it('stop when the package is removed, leaving the farm', async () => {

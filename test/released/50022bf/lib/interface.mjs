@@ -143,6 +143,7 @@ async function tryKeys() {
   const small = {
     ...{
       name: 'sample',
+      sealed: false, // the upgrade step of 0.7.0 for a new farm with Slurm
       networks: { main: { interface: 'eth1', address: '10.11.0.1/24' } },
       users: { ann: { uid: 1001 } },
     },
