@@ -5,7 +5,7 @@ export const sssd: Feature = {
   settings: async () => (await import('./settings.ts')).settings,
   commands: {
     sssd: {
-      group: 'SERVER',
+      group: 'UNLISTED',
       summary: "run a sealed farm's SSSD",
       load: async () => (await import('./commands/sssd.ts')).sssdCommand,
     },
