@@ -90,8 +90,8 @@ test('a process that cannot be protected leaves only after --allow-unprotected, 
 test('where the CPUs differ, mosrun restricts glibc to what they share, and nomig does not', async () => {
   const tunables = 'printenv GLIBC_TUNABLES || echo none';
   const said = await nodes.run(`mosrun ${tunables}; touch mixed-cpus; mosrun -2 ${tunables}; nomig ${tunables}
-    GLIBC_TUNABLES=own mosrun ${tunables}; rm mixed-cpus`);
-  expect(said).toBe(`none\n${portableTunables}\nnone\nown\n`);
+    GLIBC_TUNABLES=glibc.malloc.check=0 mosrun ${tunables}; rm mixed-cpus`);
+  expect(said).toBe(`none\n${portableTunables}\nnone\nglibc.malloc.check=0\n`);
 });
 
 // This test comes last, because it leaves both nodes without cgroup2.
