@@ -33,7 +33,7 @@ export class OutdatedRecorder {
   private readonly options: RecorderOptions;
   /** Several processes may hold one directory, so each record has a name of its own. */
   private readonly file: string;
-  /** What was last found at the path, and the first path that it lacks once that is known. */
+  /** The last finding at the path, and the first path that it lacks once that is known. */
   private found: { readonly identity: string | undefined; isExamined: boolean; first?: string | undefined } | undefined;
 
   constructor(options: RecorderOptions) {

@@ -4,7 +4,7 @@ import type { Obstacle } from '../../disks/obstacle.ts';
 import type { Farm } from '../../farm.ts';
 
 export interface Heir {
-  /** What it has of the former account. Only a group is the heir of a `gid`. */
+  /** The part that it shares with the former account. Only a group is the heir of a `gid`. */
   readonly of: 'uid' | 'home' | 'gid';
   readonly name: string;
   /** Its uid or gid. */

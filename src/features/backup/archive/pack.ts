@@ -13,7 +13,7 @@ export interface PackOptions {
   readonly top: string;
   /** Directories that are read from another place. */
   readonly views: readonly Frozen[];
-  /** What to store, with all that is in it. The paths are relative to `top`, with one character per byte. */
+  /** The files and directories to store, with their contents. The paths are relative to `top`, with one character per byte. */
   readonly paths: Iterable<string>;
   /** The most zeros to read from a file whose file system does not tell where the holes are. */
   readonly maxZeroBytes: number;
