@@ -8,7 +8,7 @@ const plugins = [
   {
     name: 'text',
     transform: (text: string, path: string) =>
-      /\.(pl|pm|sh|hbs|list)$/.test(path) ? `export default ${JSON.stringify(text)};` : undefined,
+      /\.(pl|pm|sh|hbs)$/.test(path) ? `export default ${JSON.stringify(text)};` : undefined,
   },
 ];
 const unitSetupFiles = ['test/support/features.ts', 'test/support/property-seed.ts'];

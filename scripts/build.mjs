@@ -153,6 +153,8 @@ const cli = await build({
 });
 pruneImports(cli.metafile, top);
 writeFileSync(join(top, 'dist/cli/outlines.json'), JSON.stringify(outlines));
+const { reportWords } = await import('./report-words.ts');
+writeFileSync(join(top, 'dist/cli/report-words.json'), JSON.stringify(reportWords()));
 
 mkdirSync(join(top, 'dist/schemas'));
 for (const { file, schema, gaps } of jsonSchemas()) {

@@ -15,7 +15,3 @@ declare module '*.hbs' {
   const text: string;
   export default text;
 }
-declare module '*.list' {
-  const text: string;
-  export default text;
-}

@@ -24,6 +24,7 @@ export const pageDirectory: string = join(packageRoot, 'dist', 'page', 'files');
 /** The manual as a site, which `npm run manual` builds. */
 export const siteDirectory: string = join(packageRoot, 'manual');
 export const outlinesFile: string = join(packageRoot, 'dist', 'cli', 'outlines.json');
+export const reportWordsFile: string = join(packageRoot, 'dist', 'cli', 'report-words.json');
 
 /** Returns the manual's directory. The Debian package has farm in /usr/share/farm, and that in /usr/share/doc/farm. */
 export function manualDirectory(): string {

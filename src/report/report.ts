@@ -32,6 +32,8 @@ export interface ReportRequest {
   /** The path and the version of the farm command. */
   readonly command: string;
   readonly version: string;
+  /** The words that free text may have, which scripts/report-words.ts has collected. */
+  readonly words: readonly string[];
 }
 
 export interface Report {
@@ -51,7 +53,7 @@ export async function makeReport(request: ReportRequest): Promise<Report> {
   const { directory, select, timeoutMs, command, version } = request;
   const sources = await readSources(directory);
   const { farm, status, images } = sources;
-  const filter = new TextFilter(knownNames(sources.names), directory);
+  const filter = new TextFilter(knownNames(sources.names, new Set(request.words)), directory);
   const events = eventsByOwner(sources);
   const chosen = farm && select && new Set(select(farm).map(({ name }) => name));
   const nodes = status.nodes.filter(({ name }) => chosen?.has(name) ?? true);

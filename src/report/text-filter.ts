@@ -1,15 +1,11 @@
 // Filters free text for a public bug report: doctor's findings, log fields, error messages and kernel messages.
 //
 // Such text can quote a login, a full name or a file of somebody whom farm does not know, so a list of what to remove
-// cannot work. The filter keeps only what it knows to be harmless: the technical words of words.list, and values with
+// cannot work. The filter keeps only what it knows to be harmless: the words that the build collects, and values with
 // the form of an address, a small number or a kernel symbol. Everything else becomes `***`. Pure.
 import { printable } from '../base/printable.ts';
-import wordList from './words.list' with { type: 'text' };
 
 export const removed = '***';
-
-/** Single words, and pairs for words that are also names, such as `will not`. */
-const vocabulary: ReadonlySet<string> = new Set(wordList.split('\n').filter((line) => /^[a-z]/.test(line)));
 
 const maxTextLength = 2000;
 
@@ -56,11 +52,9 @@ const credentials = /(?<=:\/\/)\S*@|(?<![^\s=])[^\s/=:]+:[^\s/]+@/g;
 /** Directories whose entries are named by users, or after them. */
 const personalDirectories: readonly string[] = ['home', 'homes', 'users', 'media', 'mfs', 'classes', '.archive'];
 
-export function isTechnicalWord(word: string): boolean {
-  return vocabulary.has(word.toLowerCase());
-}
-
 export interface KnownNames {
+  /** The lowercase words that are kept, and pairs for words that are also names, such as `will not`. */
+  readonly technical: ReadonlySet<string>;
   /** Replacements for names from this farm, such as those of nodes. A name that may be shown maps to itself. */
   readonly aliases: ReadonlyMap<string, string>;
   /** Lowercase logins and parts of full names. They are removed even if they are technical words too. */
@@ -115,7 +109,7 @@ export class TextFilter {
 
   private isInPair(word: string, before = '', after = ''): boolean {
     const next = after.replace(/[.,;:]$/, '');
-    return isTechnicalWord(`${before} ${word}`) || isTechnicalWord(`${word} ${next}`);
+    return this.isTechnical(`${before} ${word}`) || this.isTechnical(`${word} ${next}`);
   }
 
   /** Filters what stands between two spaces. */
@@ -134,7 +128,11 @@ export class TextFilter {
   private isWhole(text: string): boolean {
     if (this.names.aliases.has(text)) return true;
     if (this.isPersonal(text)) return false;
-    return isTechnicalWord(text) || harmlessForms.some((form) => form.test(text));
+    return this.isTechnical(text) || harmlessForms.some((form) => form.test(text));
+  }
+
+  private isTechnical(word: string): boolean {
+    return this.names.technical.has(word.toLowerCase());
   }
 
   private isPersonal(word: string): boolean {

@@ -6,7 +6,7 @@ import { citedText, pageNames } from '../../src/cli/help/manual.ts';
 import { farmSchemas } from '../../src/config/schema.ts';
 import { commands } from '../support/commands.ts';
 import { commandErrors } from '../support/hinted-commands.ts';
-import { userTexts } from '../support/user-texts.ts';
+import { userTexts } from '../../scripts/user-texts.ts';
 import { top } from './logged.ts';
 
 const texts = userTexts();

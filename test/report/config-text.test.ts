@@ -5,7 +5,7 @@ import { configText, reportedKernelArgs, reportedKeys } from '../../src/report/c
 import { bootEventFields } from '../../src/report/event-fields.ts';
 import { TextFilter } from '../../src/report/text-filter.ts';
 
-const filter = new TextFilter({ aliases: new Map(), personal: new Set() }, '/srv/farm');
+const filter = new TextFilter({ technical: new Set(), aliases: new Map(), personal: new Set() }, '/srv/farm');
 
 it('a key that is not listed keeps no value, even a harmless one', () => {
   const unlisted = keysAt([]).filter((key) => !reportedKeys().includes(key));

@@ -1,19 +1,23 @@
 import { describe, expect, it } from 'vitest';
+import { reportWords } from '../../scripts/report-words.ts';
 import { knownNames } from '../../src/report/known-names.ts';
 import { TextFilter } from '../../src/report/text-filter.ts';
 
-const names = knownNames({
-  nodes: new Map([
-    ['n1', 1],
-    ['annas-pc', 7],
-  ]),
-  profiles: ['default', '7a'],
-  networks: ['main'],
-  images: ['debian-13', 'smith'],
-  imageVersions: ['8566d9281868'],
-  accounts: ['port', 'farm'],
-  fullNames: ['Ida Bond'],
-});
+const names = knownNames(
+  {
+    nodes: new Map([
+      ['n1', 1],
+      ['annas-pc', 7],
+    ]),
+    profiles: ['default', '7a'],
+    networks: ['main'],
+    images: ['debian-13', 'smith'],
+    imageVersions: ['8566d9281868'],
+    accounts: ['port', 'farm'],
+    fullNames: ['Ida Bond'],
+  },
+  new Set(reportWords()),
+);
 const filter = new TextFilter(names, '/home/teacher/lab');
 
 describe('free text', () => {

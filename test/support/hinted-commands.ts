@@ -1,6 +1,6 @@
 // Finds the `farm` commands in a message, and checks them against the command tree.
 import type { Command } from 'commander';
-import { computed } from './user-texts.ts';
+import { computed } from '../../scripts/user-texts.ts';
 
 /** A command ends with its sentence, clause, bracket or line, and before a comment, a conjunction or the next command. */
 const mentions =

@@ -3,11 +3,12 @@ import { accessSync, constants, lstatSync, rmSync, writeFileSync } from 'node:fs
 import { dirname, resolve } from 'node:path';
 import { Command } from 'commander';
 import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
+import { anyText, listParser } from '../../base/json/schemas.ts';
 import { printable } from '../../base/printable.ts';
 import { makeReport } from '../../report/report.ts';
 import { chosenOrAllNodes, type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
 import { farmDirectory, numberArgument } from '../options.ts';
-import { commandPath, version } from '../package.ts';
+import { commandPath, readProgramFile, reportWordsFile, version } from '../package.ts';
 
 interface ReportOptions extends ExcludeOption {
   readonly out?: string;
@@ -35,6 +36,10 @@ export function reportCommand(): Command {
         timeoutMs: options.timeout * 1000,
         command: commandPath,
         version: version(),
+        words: readProgramFile(
+          reportWordsFile,
+          listParser(() => anyText),
+        ),
       });
       try {
         writeFileSync(path, text, { flag: 'wx', mode: 0o600 });

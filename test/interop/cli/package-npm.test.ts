@@ -78,6 +78,7 @@ describe('installed by npm', () => {
       'agent/mosrun',
       'cli/main.js',
       'cli/outlines.json',
+      'cli/report-words.json',
       'cli/version',
       'farm/worker.js',
       'initramfs/farm-pack',

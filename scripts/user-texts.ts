@@ -2,8 +2,9 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import * as ts from 'typescript/ast';
-import { lineOf, parseSource } from '../../scripts/parse-source.ts';
-import { top } from '../reference/logged.ts';
+import { lineOf, parseSource } from './parse-source.ts';
+
+const top = join(import.meta.dirname, '..');
 
 export interface UserText {
   /** `src/cli/main.ts:12` */

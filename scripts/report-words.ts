@@ -1,0 +1,40 @@
+// Collects the words that free text may have in `farm report`. The build saves them as dist/cli/report-words.json.
+//
+// They are those of src/report/words.list, and those of the messages that a report quotes, except for the names in
+// src/report/names.list. The other messages are left out, because they have people's names as examples.
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { userTexts } from './user-texts.ts';
+
+const top = join(import.meta.dirname, '..');
+
+/** The files with doctor's checks, the problems of `farm status`, and the reasons of boot events. */
+const quotedFiles =
+  /^src\/(doctor\/(?!files\/|explain-|imported-image\/)|nodes\/machines\/|overlays\/managed\/|config\/(warnings|edit\/history\/heirs|disks\/replaced\/replacement-text)|roots\/(limit-obstacles|shared-place)|server\/obstacles\/|features\/sealed\/(admission|tunnel-service)|protocols\/(dhcp|tftp)\/)/;
+
+/** The files whose single words are quoted too: the values of `reason` and `cause`. */
+const filesWithCodes = /^src\/(protocols\/dhcp\/exchange|nodes\/machines\/stuck\/problems)\.ts/;
+
+/** Returns the messages that a report may quote. */
+function quotedMessages(): readonly string[] {
+  return userTexts(isQuoted)
+    .filter(({ place, text }) => text.includes(' ') || filesWithCodes.test(place))
+    .map(({ text }) => text);
+}
+
+function isQuoted(path: string): boolean {
+  if (!path.endsWith('.ts') || /^src\/(cli|web)\//.test(path)) return false;
+  return quotedFiles.test(path) || readFileSync(join(top, path), 'utf8').includes("/finding.ts';");
+}
+
+/** Returns lowercase words and pairs of words, sorted. */
+export function reportWords(messages: readonly string[] = quotedMessages()): readonly string[] {
+  const own = new Set(
+    messages.flatMap((text) => text.toLowerCase().match(/(?<![\p{L}\d])[a-z]{2,}(?![\p{L}\d])/gu) ?? []),
+  );
+  return [...own.difference(readList('names.list')).union(readList('words.list'))].sort();
+}
+
+function readList(name: string): ReadonlySet<string> {
+  return new Set(readFileSync(join(top, 'src/report', name), 'utf8').match(/^[a-z].*/gm));
+}
