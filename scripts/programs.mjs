@@ -60,6 +60,8 @@ const cppcheckOptions = [
 /** Each version of clang-format formats a little differently. The source suits those of Debian 12 and 13. */
 const formatterVersions = ['14', '19'];
 
+const init = 'images/initramfs/init';
+
 const files = folders.flatMap(filesBelow);
 const programs = files.flatMap(programsIn);
 const work = mkdtempSync(join(tmpdir(), 'farm-programs-'));
@@ -72,8 +74,15 @@ try {
     writeFileSync(join(work, place), text);
   }
   // /bin/sh is dash on Debian and the similar ash in the initramfs. Both support `local` and other extensions to POSIX.
-  for (const [language, shell] of Object.entries({ sh: 'dash', bash: 'bash' }))
-    run('shellcheck', [`--shell=${shell}`, `--exclude=${Object.keys(exclusions)}`], placesOf(language));
+  const isOfInit = (/** @type {string} */ place) => place.startsWith(init);
+  shellcheck(
+    ['--shell=dash'],
+    placesOf('sh').filter((place) => !isOfInit(place)),
+  );
+  shellcheck(['--shell=bash'], placesOf('bash'));
+  // The files of init.d/ share their variables, so they are checked as parts of init.
+  if (placesOf('sh').some(isOfInit))
+    shellcheck(['--shell=dash', '--external-sources', '--check-sourced', '--source-path=SCRIPTDIR'], [join(top, init)]);
   for (const place of placesOf('perl')) run('perl', [`-I${join(top, 'src/base/perl')}`, '-Mstrict', '-wc'], [place]);
   run('perlcritic', ['--quiet', '--profile', join(top, 'scripts/perlcriticrc')], placesOf('perl'));
   run('pyflakes3', [], placesOf('python'));
@@ -93,6 +102,10 @@ process.exitCode = isGood ? 0 : 1;
 
 function placesOf(/** @type {string} */ language) {
   return programs.filter((program) => program.language === language).map(({ place }) => place);
+}
+
+function shellcheck(/** @type {string[]} */ options, /** @type {string[]} */ paths) {
+  run('shellcheck', [...options, `--exclude=${Object.keys(exclusions)}`], paths);
 }
 
 /** Tests and benchmarks delete only their own scratch files, and Biome checks JavaScript and TypeScript. */

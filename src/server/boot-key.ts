@@ -6,7 +6,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Ipv4 } from '../base/addresses.ts';
 import { systemCode } from '../base/errors.ts';
 
-/** The port on which images/initramfs/init listens while it registers its key. */
+/** The port on which images/initramfs/init.d/reports.sh listens while it registers its key. */
 const proofPort = 913;
 const digestLength = 64;
 const timeoutMs = 4000;

@@ -129,10 +129,13 @@ function boot(machine: Machine) {
   }
   const here = (name: string): string =>
     readFileSync(join(imagesSource, 'initramfs', name), 'utf8').replace(
-      /(?<![\w.*}-])\/(?!dev\/null)(?=(proc|sys|dev|run|newroot|etc|lib\/firmware)\b)/g,
+      /(?<![\w.*}-])\/(?!dev\/null)(?=(proc|sys|dev|run|newroot|etc|init\.d|lib\/firmware)\b)/g,
       `${top}/`,
     );
   writeFileSync(join(top, 'udhcpc.script'), here('udhcpc.script'));
+  mkdirSync(join(top, 'init.d'), { recursive: true });
+  for (const name of readdirSync(join(imagesSource, 'initramfs/init.d')))
+    writeFileSync(join(top, 'init.d', name), here(`init.d/${name}`));
   const init = here('init')
     .replace(/^trap '.*$/m, '')
     .replace(/^open_consoles$/m, 'say() { echo "$*"; }')

@@ -64,11 +64,11 @@ const busybox = ['/bin/busybox', '/usr/bin/busybox'].find(
 );
 
 /**
- * Runs check_signature of images/initramfs/init in busybox and returns its message, or `accepted`. A fake `wget` copies
+ * Runs check_signature of images/initramfs/init.d/download.sh in busybox and returns its message, or `accepted`. A fake `wget` copies
  * the signature.
  */
 function verifyOnNode(content: Buffer, signature: Buffer | undefined, modulus: string): string {
-  const script = readFileSync(join(imagesSource, 'initramfs/init'), 'utf8');
+  const script = readFileSync(join(imagesSource, 'initramfs/init.d/download.sh'), 'utf8');
   const [body = ''] = /^check_signature\(\) \{\n.*?^\}\n/ms.exec(script) ?? [];
   expect(body).not.toBe('');
   writeFileSync(join(directory, 'modulus'), `${modulus}\n`);

@@ -2,11 +2,11 @@
 import { join } from 'node:path';
 import { Command } from 'commander';
 import { describe, expect, it } from 'vitest';
+import { userTexts } from '../../scripts/user-texts.ts';
 import { citedText, pageNames } from '../../src/cli/help/manual.ts';
 import { farmSchemas } from '../../src/config/schema.ts';
 import { commands } from '../support/commands.ts';
 import { commandErrors } from '../support/hinted-commands.ts';
-import { userTexts } from '../../scripts/user-texts.ts';
 import { top } from './logged.ts';
 
 const texts = userTexts();

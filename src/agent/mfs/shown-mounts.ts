@@ -125,7 +125,7 @@ function visible(mounts: readonly Mount[]): readonly Mount[] {
   return mounts.filter((mount) => !covered.has(mount) && !hidden(mount));
 }
 
-/** Returns why peers cannot see this node's root, if so. Concerns the RAM root mounted by images/initramfs/init. */
+/** Returns why peers cannot see this node's root, if so. Concerns the RAM root mounted by images/initramfs/init.d/ram-root.sh. */
 export function whyRootIsHidden(mounts: readonly Mount[]): string | undefined {
   const options = mounts.findLast(({ at }) => at === '/')?.options.split(',') ?? [];
   if (!options.includes('lowerdir=/run/farm/below') || options.includes('xino=on')) return undefined;

@@ -5,7 +5,7 @@ import { listingPath, overlayPollMs } from '../../cluster/messages/server/overla
 import { OverlayFollower } from '../ram-root/follower.ts';
 import type { Part, Wiring } from '../wiring.ts';
 
-/** Where images/initramfs/init has mounted the squashfs. */
+/** Where images/initramfs/init.d/ram-root.sh has mounted the squashfs. */
 const imageMount = '/run/farm/below';
 
 export function followOverlay({ settings, keys, log }: Wiring): Part {

@@ -1,5 +1,5 @@
 // Keeps track of the firmware that an initramfs has although its root does not: that of the recipe key `nic_firmware`.
-// The initramfs lists these files itself, for images/initramfs/init and for the versions that are made from it.
+// The initramfs lists these files itself, for images/initramfs/init.d/handover.sh and for the versions that are made from it.
 import type { CpioEntry } from '../formats/cpio.ts';
 
 /** Has a line `MODULE FILE` for each file and driver. */

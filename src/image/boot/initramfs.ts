@@ -111,6 +111,8 @@ export async function buildInitramfs(options: InitramfsOptions): Promise<Initram
   const addText = (path: string, text: string): void =>
     add({ path, mode: 0o644, kind: 'file', data: Buffer.from(text, 'latin1') });
   addText('etc/farm/firmware-packages', readFileSync(join(imagesSource, 'initramfs/firmware-packages'), 'latin1'));
+  for (const name of readdirSync(join(imagesSource, 'initramfs/init.d')).sort())
+    addText(`init.d/${name}`, readFileSync(join(imagesSource, 'initramfs/init.d', name), 'latin1'));
   const program = packProgram();
   if (program !== undefined) add({ path: 'bin/farm-pack', mode: 0o755, kind: 'file', data: readFileSync(program) });
   if (options.modulus !== undefined) addText(publicKeyPath, `${options.modulus}\n`);

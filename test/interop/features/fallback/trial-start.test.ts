@@ -19,7 +19,7 @@ mount --move . /
 exec chroot . /bin/sh /init`;
 
 const startTrial = /^start_trial\(\) \{$.*?^\}$/ms.exec(
-  readFileSync(join(imagesSource, 'initramfs/init'), 'utf8'),
+  readFileSync(join(imagesSource, 'initramfs/init.d/trial.sh'), 'utf8'),
 )?.[0];
 
 const init = /* sh */ `set -e
