@@ -5,15 +5,13 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { compileC, librariesNotice } from './compile-c.mjs';
-import { importSource, requireBanner } from './import-source.mjs';
 import { addKoffi, koffiArchitectures } from './koffi.mjs';
 import { noticesOf } from './licences.mjs';
 import { flag, readOptions } from './options.mjs';
 import { packMosrun } from './pack-mosrun.mjs';
-import { pruneImports } from './prune-imports.mjs';
-import { isBuilt, requireNode, top } from './ready.mjs';
+import { isBuilt, outputOf, requireNode, top } from './ready.mjs';
+import { requireBanner } from './require-banner.mjs';
 import { separateZodMini } from './separate-zod-mini.mjs';
-import { settingsChunk } from './settings-chunk.mjs';
 
 const { values } = readOptions(import.meta.url, { metafile: flag, 'if-changed': flag });
 
@@ -26,9 +24,7 @@ if (values['if-changed'] && isBuilt()) process.exit(0);
 // Importing esbuild only now lets --help work in a fresh clone.
 const { build } = await import('esbuild');
 // This comes first, so that a mistake in a feature leaves the last build as it is.
-const { outlines, jsonSchemas } = /** @type {typeof import('./outlines.ts')} */ (
-  await importSource('scripts/outlines.ts')
-);
+const { outlines, schemas } = outputOf('scripts/outlines.ts');
 // biome-ignore lint/plugin/recursiveDeletion: only the build writes to dist/
 rmSync(join(top, 'dist'), { recursive: true, force: true });
 
@@ -122,10 +118,13 @@ const page = await build({
   ],
 });
 
+// bin/farm compares this with package.json. It is written before the program, which must never be without it.
+mkdirSync(join(top, 'dist/cli'));
+writeFileSync(join(top, 'dist/cli/version'), JSON.parse(readFileSync(join(top, 'package.json'), 'utf8')).version);
 // Bundle the CLI and the programs it starts: loading 500 separate files would add 250 ms to every tab completion. The
 // bundles stay one directory below dist/, because src/cli/package.ts locates the package root from
 // there.
-const cliOptions = /** @satisfies {import('esbuild').BuildOptions} */ ({
+const cli = await build({
   ...common,
   target: 'node26',
   absWorkingDir: top,
@@ -140,24 +139,15 @@ const cliOptions = /** @satisfies {import('esbuild').BuildOptions} */ ({
   chunkNames: 'parts/[name]-[hash]',
   splitting: true,
   banner: requireBanner,
+  plugins: [separateZodMini],
   metafile: true,
 });
-// bin/farm compares this with package.json. It is written before the program, which must never be without it.
-mkdirSync(join(top, 'dist/cli'));
-writeFileSync(join(top, 'dist/cli/version'), JSON.parse(readFileSync(join(top, 'package.json'), 'utf8')).version);
-const { metafile } = await build({ ...cliOptions, splitting: false, write: false, plugins: [separateZodMini] });
-const cli = await build({
-  ...cliOptions,
-  inject: [join(top, 'scripts/common-chunk.ts')],
-  plugins: [separateZodMini, settingsChunk(metafile, top)],
-});
-pruneImports(cli.metafile, top);
 writeFileSync(join(top, 'dist/cli/outlines.json'), JSON.stringify(outlines));
 const { reportWords } = await import('./report-words.ts');
 writeFileSync(join(top, 'dist/cli/report-words.json'), JSON.stringify(reportWords()));
 
 mkdirSync(join(top, 'dist/schemas'));
-for (const { file, schema, gaps } of jsonSchemas()) {
+for (const { file, schema, gaps } of schemas) {
   writeFileSync(join(top, 'dist/schemas', file), JSON.stringify(schema));
   for (const gap of gaps) console.warn(`farm: ${gap}`);
 }

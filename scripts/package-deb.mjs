@@ -20,14 +20,13 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join, relative, resolve } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { importSource } from './import-source.mjs';
 import { koffiArchitectures } from './koffi.mjs';
 import { indented } from './licences.mjs';
 import { flag, readOptions } from './options.mjs';
 import { moveManual } from './package-manual.mjs';
 import { addNode, nodeDirectory, requireMicromamba } from './package-node.mjs';
 import { unpackProgram } from './package-program.mjs';
-import { manualPackages, ready, top } from './ready.mjs';
+import { manualPackages, outputOf, ready, top } from './ready.mjs';
 
 /** DEBFULLNAME and DEBEMAIL override the maintainer, as in dch(1). The `invalid` domain is reserved (RFC 2606). */
 const maintainer = `${process.env['DEBFULLNAME'] ?? 'The farm authors'} <${process.env['DEBEMAIL'] ?? 'farm@farm.invalid'}>`;
@@ -81,7 +80,7 @@ try {
   documentation(share, join(root, 'usr/share/doc/farm'));
   commands(root, share);
   node(root, share);
-  await service(root);
+  service(root);
   write(join(root, needrestartSettings), readFileSync(join(top, 'scripts/debian/needrestart.pl')));
   overrides(root);
   control(root);
@@ -188,11 +187,8 @@ function nodeOverrides() {
 }
 
 /** Writes the unit for `farmDirectory`. `farm unit` generates units for other farms. */
-async function service(root) {
-  const { packageUnits } = /** @type {typeof import('./package-unit.ts')} */ (
-    await importSource('scripts/package-unit.ts')
-  );
-  for (const { name, text } of await packageUnits(farmDirectory))
+function service(root) {
+  for (const { name, text } of outputOf('scripts/package-unit.ts', farmDirectory))
     write(join(root, 'usr/lib/systemd/system', name), text);
 }
 

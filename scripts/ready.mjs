@@ -232,6 +232,22 @@ export function ready(packages) {
   build();
 }
 
+/**
+ * Runs a TypeScript program of the checkout, and returns the JSON that it prints. It is a process of its own, since
+ * Node.js needs an option to import the text files that farm's source embeds.
+ * @param {string} path @param {readonly string[]} words
+ */
+export function outputOf(path, ...words) {
+  const options = ['--experimental-import-text', '--disable-warning=ExperimentalWarning'];
+  const { status, stdout, error } = spawnSync(process.execPath, [...options, join(top, path), ...words], {
+    encoding: 'utf8',
+    stdio: ['ignore', 'pipe', 'inherit'],
+    maxBuffer: 2 ** 26,
+  });
+  if (status !== 0) throw new Error(`${path} has failed`, { cause: error });
+  return JSON.parse(stdout);
+}
+
 /** npm only warns of `engines`, and an older Node.js would fail much later, with a message that does not name the cause. */
 export function requireNode() {
   const { engines } = JSON.parse(readFileSync(join(top, 'package.json'), 'utf8'));

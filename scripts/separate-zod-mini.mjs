@@ -1,6 +1,7 @@
 // An esbuild plugin that gives zod/mini a copy of zod's core for itself.
 // Both flavours of zod import the same core files, and esbuild never splits a file between chunks. Without this plugin,
-// `farm status` and each NFS process would load every validator that the schema of farm.yaml uses.
+// `farm status` and each NFS process would load every validator that the schema of farm.yaml uses, which takes
+// 0.4 MB of heap in each.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';

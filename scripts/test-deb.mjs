@@ -5,15 +5,12 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import { importSource } from './import-source.mjs';
 import { readOptions } from './options.mjs';
 import { top } from './ready.mjs';
 
 readOptions(import.meta.url, {});
 
-const { withHostNode } = /** @type {typeof import('../test/support/host-node.ts')} */ (
-  await importSource('test/support/host-node.ts')
-);
+const { withHostNode } = await import('../test/support/host-node.ts');
 const variants = [
   { suite: 'bookworm', options: ['--with-node'], hooks: [] },
   { suite: 'trixie', options: [], hooks: withHostNode },
@@ -60,12 +57,8 @@ async function test({ suite, options, hooks }) {
     }).trim();
   const deb = packed('one');
   if (!readFileSync(deb).equals(readFileSync(packed('two')))) throw new Error('two builds differ');
-  const { hostMirror } = /** @type {typeof import('../src/image/apt/host-mirror.ts')} */ (
-    await importSource('src/image/apt/host-mirror.ts')
-  );
-  const { sourceLines } = /** @type {typeof import('../src/image/mirror.ts')} */ (
-    await importSource('src/image/mirror.ts')
-  );
+  const { hostMirror } = await import('../src/image/apt/host-mirror.ts');
+  const { sourceLines } = await import('../src/image/mirror.ts');
   step('lintian');
   run('lintian', ['--fail-on', 'error,warning', deb]);
   step(`a clean ${suite}`);

@@ -10,7 +10,6 @@
 // --save-times runs no test, and writes the minutes of the passes into scripts/release/rows.yaml.
 // The exit status is 0 if all have passed, 1 if not, and 2 if the run was stopped or could not begin.
 import { availableParallelism } from 'node:os';
-import { importSource } from './import-source.mjs';
 import { flag, readOptions } from './options.mjs';
 import {
   benchPackages,
@@ -60,14 +59,10 @@ try {
   const table = values.table || values['save-times'];
   if (!table && process.getuid?.() !== 0) throw new Error('These tests need root. Run the command with sudo.');
   npmPackages();
-  /** @type {typeof import('./release/plan.ts')} */
-  const { findChecks, selectChecks } = await importSource('scripts/release/plan.ts');
-  /** @type {typeof import('./release/run.ts')} */
-  const { passedChecks, testRelease } = await importSource('scripts/release/run.ts');
-  /** @type {typeof import('./release/shards.ts')} */
-  const { shardOf } = await importSource('scripts/release/shards.ts');
-  /** @type {typeof import('./release/costs.ts')} */
-  const { saveTimes } = await importSource('scripts/release/costs.ts');
+  const { findChecks, selectChecks } = await import('./release/plan.ts');
+  const { passedChecks, testRelease } = await import('./release/run.ts');
+  const { shardOf } = await import('./release/shards.ts');
+  const { saveTimes } = await import('./release/costs.ts');
   const all = findChecks(top);
   const shard = values.shard === undefined ? all : shardOf(all, values.shard);
   const checks = selectChecks(all, positionals).filter((check) => shard.includes(check));

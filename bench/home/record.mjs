@@ -8,7 +8,6 @@ import { once } from 'node:events';
 import { chownSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { importSource } from '../../scripts/import-source.mjs';
 import { flag, readOptions } from '../../scripts/options.mjs';
 import { readCalls } from '../nfs/capture.mjs';
 import { address, clientAddress, serveFarm, writeFarm } from '../nfs/servers.mjs';
@@ -55,8 +54,7 @@ async function capture(file, work) {
 
 /** Adds the classroom's defaults to the guest's files, and returns the comment that names them. */
 async function addDefaults(files) {
-  /** @type {typeof import('../../test/support/desktop-defaults.ts')} */
-  const { firefoxDefaultsDigest, writeDesktopDefaults } = await importSource('test/support/desktop-defaults.ts');
+  const { firefoxDefaultsDigest, writeDesktopDefaults } = await import('../../test/support/desktop-defaults.ts');
   writeDesktopDefaults(files);
   return `# On the classroom image, whose defaults for Firefox have the digest ${firefoxDefaultsDigest()}.`;
 }

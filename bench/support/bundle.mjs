@@ -1,8 +1,8 @@
 // Bundles a TypeScript benchmark and its imports from src/, because Node.js cannot import the text files that they embed.
 import { cpSync, existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { requireBanner } from '../../scripts/import-source.mjs';
 import { top } from '../../scripts/ready.mjs';
+import { requireBanner } from '../../scripts/require-banner.mjs';
 
 /**
  * Bundles `bench/ENTRY.ts` into .farm/bench/ and returns the path. src/cli/package.ts expects the package root two
