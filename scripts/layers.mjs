@@ -21,6 +21,7 @@ const order = [
   'nodes',
   'doctor',
   'roots',
+  'conflicts',
   'users',
   'host',
   'web',
@@ -92,9 +93,12 @@ function featureImportError(file, target) {
   return `The feature ${own} does not need ${other}: scripts/layers.mjs lists which feature needs which.`;
 }
 
-/** Returns the part that contains `path`. The interface of features names the CLI's types, so it counts as `cli`. */
+/**
+ * Returns the layer of `path`. The interface of features names the CLI's types, and the commands about conflicts use
+ * its helpers, so both count as `cli`.
+ */
 function partOf(path) {
-  const part = path === 'feature.ts' ? 'cli' : path.split('/')[0];
+  const part = path === 'feature.ts' || path.startsWith('conflicts/commands/') ? 'cli' : path.split('/')[0];
   if (!order.includes(part)) throw new Error(`scripts/layers.mjs does not say where src/${part} belongs`);
   return part;
 }

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { privateDirectory } from '../../src/config/directory.ts';
 import { unfoldNames } from '../../src/config/host-range.ts';
-import { readRecord } from '../../src/roots/conflicts/record.ts';
+import { readRecord } from '../../src/conflicts/scan/record.ts';
 import { ip, makeSpaces, removeNamespaces, ServiceProcess } from '../../test/interop/support/namespaces.ts';
 import { command, farm, sharedImages, top } from '../../test/support/farm-under-test.ts';
 import { makeImage } from '../../test/support/made-image.ts';

@@ -63,7 +63,7 @@ try {
     ({ editedFarms } = edits);
     await (await import('./preconditions.ts')).checkPreconditions(command, entries, features);
     if (entries.get(program.args[0] ?? '')?.affectsConflicts?.includes(command.name()) === true)
-      reportConflicts = await (await import('./caused-conflicts.ts')).watchForConflicts(command);
+      reportConflicts = await (await import('../conflicts/commands/caused.ts')).watchForConflicts(command);
   });
   await program.parseAsync();
   for (const directory of editedFarms) await (await import('./rejected-edit.ts')).warnIfRejected(directory);

@@ -11,18 +11,18 @@ import { asyncPaths } from '../config/shared.ts';
 import { configWarnings } from '../config/warnings.ts';
 import type { OverlayProblem } from '../overlays/farm-overlay.ts';
 import { severityIn } from './booting-nodes.ts';
-import { nicFindings, type ServerNic } from './doctor-nic.ts';
-import { optionFindings } from './doctor-options.ts';
-import { overlapFindings } from './doctor-overlap.ts';
-import { routeFindings } from './doctor-routes.ts';
-import { type FarmDisk, spaceFindings } from './doctor-space.ts';
+import type { FullSharedPath } from './disks/shared-space.ts';
+import { type FarmDisk, spaceFindings } from './disks/space.ts';
 import type { Finding } from './finding.ts';
 import { firewallFindings } from './firewall/findings.ts';
 import type { FilterTable } from './firewall/tables.ts';
-import { type ImageFacts, imageFindings } from './images/doctor-images.ts';
+import { type ImageFacts, imageFindings } from './images/built-images.ts';
+import { optionFindings } from './network/dhcp-options.ts';
+import { nicFindings, type ServerNic } from './network/nic.ts';
+import { overlapFindings } from './network/overlap.ts';
+import { routeFindings } from './network/routes.ts';
 import { dhcpFindings } from './other-dhcp/findings.ts';
 import type { DhcpProbe } from './other-dhcp/offers.ts';
-import type { FullSharedPath } from './shared-space.ts';
 
 export interface WantedPort {
   readonly protocol: 'tcp' | 'udp';

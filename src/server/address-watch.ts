@@ -7,7 +7,7 @@ import { interfaceAddresses } from '../base/network/interface-addresses.ts';
 import { localAddresses } from '../base/network/local-addresses.ts';
 import type { Service } from '../base/service.ts';
 import type { Farm, Network } from '../config/farm.ts';
-import { missingAddressHint } from '../doctor/address-advice.ts';
+import { missingAddressHint } from '../doctor/network/address-advice.ts';
 import { hasAddress, type ServerAddress, serverAddresses } from '../host/server-addresses.ts';
 
 const pollIntervalMs = 2000;

@@ -6,6 +6,8 @@ import { isLoaderFile } from '../boot/loader-choice.ts';
 import { isInsider } from '../config/addresses/insiders.ts';
 import type { Obstacle } from '../config/disks/obstacle.ts';
 import { heirObstacle } from '../config/edit/history/heirs.ts';
+import { ConflictWatch } from '../conflicts/watch.ts';
+import { runInWorker } from '../host/workers/run-in-worker.ts';
 import { withNextImages } from '../nodes/images/outdated-nodes.ts';
 import { FirmwareBoots } from '../nodes/machines/firmware-boots.ts';
 import type { FarmStatus } from '../nodes/machines/status.ts';
@@ -17,7 +19,6 @@ import { BootEventRecorder } from '../report/boot-events.ts';
 import type { Page, PageParts } from '../web/page-parts.ts';
 import { createBootDelivery, type DeliverBootFile, trackDhcpReplies } from './boot-delivery.ts';
 import { bootFiles, isLoaderPath, isMenuOrLoader } from './boot-files.ts';
-import { ConflictWatch } from './conflict-watch.ts';
 import type { FeatureServer, FeatureService, Guard, ServerContext } from './feature-server.ts';
 import { HomeWatch } from './home-watch.ts';
 import { ImageWatch } from './image-watch.ts';
@@ -70,7 +71,12 @@ export class Wiring {
     const { live, images, bootTracker, actions, follower } = this.state;
     this.bootEvents.follow(live);
     this.imageWatch = new ImageWatch(live, images, log);
-    this.conflictWatch = new ConflictWatch(live, options, log);
+    this.conflictWatch = new ConflictWatch(
+      live,
+      options,
+      (request, signal) => runInWorker('scanForConflicts', request, signal),
+      log,
+    );
     this.firmwareBoots = new FirmwareBoots(actions, clock);
     this.trackDhcpReply = trackDhcpReplies({ actions, bootTracker, live, clock }, this.firmwareBoots);
     const nodeServices = new NodeServices({

@@ -13,7 +13,7 @@ import {
   tunablesFor,
 } from '../../src/cluster/cpu-features.ts';
 import { featuresOfFxsaveJob, featuresOfLimitedJob } from '../../src/cluster/xsave.ts';
-import { cpuFindings } from '../../src/doctor/doctor-cpus.ts';
+import { cpuFindings } from '../../src/doctor/hardware/cpus.ts';
 import { CommonInstructions } from '../../src/nodes/machines/common-instructions.ts';
 import { needs } from '../support/needs.ts';
 

@@ -7,7 +7,7 @@ import { builtinOverlays } from '../../src/cli/package.ts';
 import { mountServers } from '../../src/config/addresses/mount-servers.ts';
 import { loadFarm } from '../../src/config/config.ts';
 import { configWarnings } from '../../src/config/warnings.ts';
-import { deviceFindings } from '../../src/doctor/doctor-devices.ts';
+import { deviceFindings } from '../../src/doctor/hardware/devices.ts';
 import { trialOverlay } from '../../src/overlays/farm-overlay.ts';
 import { printedBy } from '../cli/nodes/printed.ts';
 

@@ -5,12 +5,12 @@ import { describe, expect, it } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { parseFarm } from '../../src/config/config.ts';
 import type { Node } from '../../src/config/farm.ts';
+import type { FarmDisk } from '../../src/doctor/disks/space.ts';
 import { diagnose, type ServerFacts, type TriedPort, wantedPorts } from '../../src/doctor/doctor.ts';
-import type { ServerNic } from '../../src/doctor/doctor-nic.ts';
-import { tryPorts } from '../../src/doctor/doctor-ports.ts';
-import type { FarmDisk } from '../../src/doctor/doctor-space.ts';
 import type { Finding } from '../../src/doctor/finding.ts';
 import { parseFilterTables } from '../../src/doctor/firewall/tables.ts';
+import type { ServerNic } from '../../src/doctor/network/nic.ts';
+import { tryPorts } from '../../src/doctor/network/ports.ts';
 import { selectNodes } from '../../src/nodes/select-nodes.ts';
 
 const text = (network = '', rest = ''): string => `name: lab

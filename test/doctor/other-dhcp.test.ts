@@ -2,8 +2,8 @@
 import { describe, expect, it } from 'vitest';
 import { ipv4, mac } from '../../src/base/addresses.ts';
 import { parseFarm } from '../../src/config/config.ts';
-import { missingAddressHint } from '../../src/doctor/address-advice.ts';
 import { withoutDoctorHint } from '../../src/doctor/finding.ts';
+import { missingAddressHint } from '../../src/doctor/network/address-advice.ts';
 import { askingOrder } from '../../src/doctor/other-dhcp/farm-probe.ts';
 import { dhcpFindings } from '../../src/doctor/other-dhcp/findings.ts';
 import { type Offer, readOffer } from '../../src/doctor/other-dhcp/offers.ts';

@@ -9,7 +9,7 @@ import { parseFarm } from '../../src/config/config.ts';
 import { subordinateRanges } from '../../src/config/edit/history/subordinate-ranges.ts';
 import { tagClient } from '../../src/config/farm.ts';
 import { assignRanges, firstIdOf, rangeCount } from '../../src/config/users/subordinate-ids.ts';
-import { containerFindings } from '../../src/doctor/doctor-containers.ts';
+import { containerFindings } from '../../src/doctor/images/containers.ts';
 import { trialOverlay } from '../../src/overlays/farm-overlay.ts';
 import { filesOfClient } from '../../src/templating/for-unfs3.ts';
 import { rackYaml } from '../support/rack-yaml.ts';

@@ -1,7 +1,7 @@
 // Follows the disk reports of NFS processes into /metrics and the findings of doctor, on a virtual clock.
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import type { DiskReport } from '../../src/base/disk/disk-queue.ts';
-import { diskFindings, mayBeStalling } from '../../src/doctor/doctor-disks.ts';
+import { diskFindings, mayBeStalling } from '../../src/doctor/disks/stalls.ts';
 import { collectDiskActivity, ProcessDisks } from '../../src/server/disk-reports.ts';
 import { metricsText } from '../../src/web/metrics.ts';
 

@@ -11,7 +11,7 @@ import { stuckBootsText } from '../../src/cli/nodes/status-problems.ts';
 import { scriptTemplate } from '../../src/cli/package.ts';
 import { initFarm } from '../../src/config/edit/init-farm.ts';
 import type { Node } from '../../src/config/farm.ts';
-import { disruptionFindings, nodeFindings } from '../../src/doctor/doctor-nodes.ts';
+import { disruptionFindings, nodeFindings } from '../../src/doctor/nodes/problems.ts';
 import { BootActions } from '../../src/nodes/machines/action-store.ts';
 import { BootTracker } from '../../src/nodes/machines/boot-tracker.ts';
 import { bootPlan, createDhcpCallbacks } from '../../src/nodes/planning.ts';

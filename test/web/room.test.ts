@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest';
 import { silentLog } from '../../src/base/log.ts';
-import { nodeFindings } from '../../src/doctor/doctor-nodes.ts';
+import { nodeFindings } from '../../src/doctor/nodes/problems.ts';
 import type { FarmStatus } from '../../src/nodes/machines/status.ts';
 import type { NodeStatus } from '../../src/nodes/machines/status-response.ts';
 import { LastHour } from '../../src/web/last-hour.ts';

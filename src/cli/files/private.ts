@@ -11,6 +11,7 @@ import { loadFarm } from '../../config/config.ts';
 import { privateDirectory } from '../../config/directory.ts';
 import { type Farm, tagClient } from '../../config/farm.ts';
 import { foldNames } from '../../config/host-range.ts';
+import { conflictCommands } from '../../conflicts/commands/private.ts';
 import { imageHistory } from '../../image-store/image-history.ts';
 import { Images } from '../../image-store/images.ts';
 import { selectNodes } from '../../nodes/select-nodes.ts';
@@ -29,7 +30,6 @@ import { promptYesNo } from '../prompt.ts';
 import { type JsonOption, report } from '../report.ts';
 import { assertNotRunning } from '../running-nodes.ts';
 import { decodedPath, sizeText, table } from '../text.ts';
-import { conflictCommands } from './private-conflicts.ts';
 
 export function privateCommand(): Command {
   const list = withExclude(new Command('list').description("show the size and base image of each node's private tree"))

@@ -39,7 +39,7 @@ export function statusCommand(features: readonly Feature[]): Command {
 async function statusWithConflicts(directory: string): Promise<FarmStatus> {
   const status = await fetchStatus(directory);
   if (status.serving) return status;
-  const { conflictSummary } = await import('../farm-conflicts.ts');
+  const { conflictSummary } = await import('../../conflicts/commands/find.ts');
   return { ...status, conflicts: await conflictSummary(directory, status.nodes) };
 }
 
@@ -47,7 +47,7 @@ async function statusWithConflicts(directory: string): Promise<FarmStatus> {
 async function loadConflictsParagraph(status?: FarmStatus): Promise<readonly Paragraph[]> {
   const { count = 0, unchecked = [] } = status?.conflicts ?? {};
   const isNeedless = status !== undefined && count + unchecked.length === 0;
-  return isNeedless ? [] : [(await import('../conflicts-text.ts')).conflictsParagraph];
+  return isNeedless ? [] : [(await import('../../conflicts/commands/summary-text.ts')).conflictsParagraph];
 }
 
 function statusText(status: FarmStatus, now: number, paragraphs: readonly Paragraph[]): string {

@@ -14,20 +14,29 @@ import { callServer, parseControlResponse } from '../../config/edit/control-clie
 import type { Farm } from '../../config/farm.ts';
 import { loadParts } from '../../config/features.ts';
 import { withAccounts } from '../../config/users/server-account-files.ts';
+import { conflictSummary } from '../../conflicts/commands/find.ts';
+import { conflictFindings } from '../../conflicts/findings.ts';
 import { bootingProfiles } from '../../doctor/booting-nodes.ts';
+import { bottleneckFindings, isApartFromState, uncuredBottlenecks } from '../../doctor/disks/bottlenecks.ts';
+import { failedSharedPathFindings } from '../../doctor/disks/shared-space.ts';
+import { diskFindings, mayBeStalling, stallSeconds } from '../../doctor/disks/stalls.ts';
 import { diagnose } from '../../doctor/doctor.ts';
-import { bottleneckFindings, isApartFromState, uncuredBottlenecks } from '../../doctor/doctor-bottlenecks.ts';
-import { conflictFindings } from '../../doctor/doctor-conflicts.ts';
-import { containerFindings } from '../../doctor/doctor-containers.ts';
-import { cpuFindings } from '../../doctor/doctor-cpus.ts';
-import { deviceFindings } from '../../doctor/doctor-devices.ts';
-import { diskFindings, mayBeStalling, stallSeconds } from '../../doctor/doctor-disks.ts';
-import { gatherFacts } from '../../doctor/doctor-facts.ts';
-import { forgetFindings } from '../../doctor/doctor-forget.ts';
-import { managedFileFindings } from '../../doctor/doctor-managed.ts';
-import { disruptionFindings, nodeFindings } from '../../doctor/doctor-nodes.ts';
-import { ineffectiveImageFindings, ineffectiveOverlayFindings } from '../../doctor/doctor-overlays.ts';
-import { shimFindings } from '../../doctor/doctor-own-system.ts';
+import { gatherFacts } from '../../doctor/facts.ts';
+import { type Finding, findingJson, withoutDoctorHint } from '../../doctor/finding.ts';
+import { cpuFindings } from '../../doctor/hardware/cpus.ts';
+import { deviceFindings } from '../../doctor/hardware/devices.ts';
+import { lackingDeviceFindings } from '../../doctor/hardware/lacking-devices.ts';
+import { moduleOptionFindings } from '../../doctor/hardware/module-options.ts';
+import { containerFindings } from '../../doctor/images/containers.ts';
+import { pendingIdChangeFindings } from '../../doctor/images/id-changes.ts';
+import { imageContentFindings } from '../../doctor/images/image-contents.ts';
+import { imageSecretFindings } from '../../doctor/images/image-secrets.ts';
+import { imagesLacking } from '../../doctor/images-lacking.ts';
+import { forgetFindings } from '../../doctor/nodes/forget.ts';
+import { managedFileFindings } from '../../doctor/nodes/managed-files.ts';
+import { ineffectiveImageFindings, ineffectiveOverlayFindings } from '../../doctor/nodes/overlays.ts';
+import { disruptionFindings, nodeFindings } from '../../doctor/nodes/problems.ts';
+import { shimFindings } from '../../doctor/nodes/shim.ts';
 import {
   missingCriuLibraryFinding,
   missingDeputyFinding,
@@ -35,17 +44,9 @@ import {
   nativeModuleFindings,
   oldImageFinding,
   programFinding,
-} from '../../doctor/doctor-programs.ts';
-import { unitFindings } from '../../doctor/doctor-units.ts';
-import { gatherUpgradeFacts, upgradeFindings } from '../../doctor/doctor-upgrade.ts';
-import { type Finding, findingJson, withoutDoctorHint } from '../../doctor/finding.ts';
-import { lackingDeviceFindings } from '../../doctor/hardware/lacking-devices.ts';
-import { moduleOptionFindings } from '../../doctor/hardware/module-options.ts';
-import { pendingIdChangeFindings } from '../../doctor/images/id-changes.ts';
-import { imageContentFindings } from '../../doctor/images/image-contents.ts';
-import { imageSecretFindings } from '../../doctor/images/image-secrets.ts';
-import { imagesLacking } from '../../doctor/images-lacking.ts';
-import { failedSharedPathFindings } from '../../doctor/shared-space.ts';
+} from '../../doctor/server/programs.ts';
+import { unitFindings } from '../../doctor/server/units.ts';
+import { gatherUpgradeFacts, upgradeFindings } from '../../doctor/server/upgrade.ts';
 import type { Feature } from '../../feature.ts';
 import { isServiceEnabled, unitsDirectory } from '../../host/systemd/unit-install.ts';
 import { packProgram } from '../../image/boot/boot-pack.ts';
@@ -60,7 +61,6 @@ import { historyFindings } from '../../users/history-findings.ts';
 import { homeFindings } from '../../users/home-findings.ts';
 import { passwordFindings } from '../../users/password-findings.ts';
 import { directoryNote } from '../directory-note.ts';
-import { conflictSummary } from '../farm-conflicts.ts';
 import { fetchStatus } from '../farm-status.ts';
 import { farmDirectory } from '../options.ts';
 import { builtinOverlays, farmCommandLine, version } from '../package.ts';

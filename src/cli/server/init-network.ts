@@ -7,7 +7,7 @@ import { editConfig } from '../../config/edit/edit-config.ts';
 import { setsDhcp, withDhcp } from '../../config/edit/init-dhcp.ts';
 import { assignedAddresses, initSwitches, type LocalInterface, withoutSwitch } from '../../config/edit/init-farm.ts';
 import type { Farm, Network } from '../../config/farm.ts';
-import { isOnForeignNetwork, leaseWarning } from '../../doctor/address-advice.ts';
+import { isOnForeignNetwork, leaseWarning } from '../../doctor/network/address-advice.ts';
 import { dhcpFindings } from '../../doctor/other-dhcp/findings.ts';
 import type { DhcpProbe } from '../../doctor/other-dhcp/offers.ts';
 import { probeDhcp } from '../../doctor/other-dhcp/probe.ts';

@@ -7,7 +7,7 @@ import { FarmError } from '../../base/errors.ts';
 import { canBuildImages, findPackageManager, installCommand } from '../../base/installed/packages.ts';
 import { assignedAddresses, type LocalInterface } from '../../config/edit/init-farm.ts';
 import { cidrText, type Farm } from '../../config/farm.ts';
-import { missingServerPackages } from '../../doctor/doctor-programs.ts';
+import { missingServerPackages } from '../../doctor/server/programs.ts';
 import type { Feature } from '../../feature.ts';
 import { localNics } from '../../host/local-nics.ts';
 import { setPersistentAddress, temporaryAddressCommands } from '../../host/persistent-address.ts';

@@ -1,7 +1,7 @@
 // Probes one of a farm's networks, in the name of its nodes.
 import type { Farm, Network } from '../../config/farm.ts';
 import type { NodeStatus } from '../../nodes/machines/status-response.ts';
-import { isOnForeignNetwork, type NicAddresses } from '../address-advice.ts';
+import { isOnForeignNetwork, type NicAddresses } from '../network/address-advice.ts';
 import type { DhcpProbe } from './offers.ts';
 import { probeDhcp } from './probe.ts';
 

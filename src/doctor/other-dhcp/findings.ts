@@ -1,8 +1,8 @@
 // Judges what a network's other DHCP servers offered: who answered, and what a PC would do with it. Pure.
 import { inNetwork } from '../../base/addresses.ts';
 import type { Network } from '../../config/farm.ts';
-import { isOnForeignNetwork, type NicAddresses } from '../address-advice.ts';
 import type { Finding } from '../finding.ts';
+import { isOnForeignNetwork, type NicAddresses } from '../network/address-advice.ts';
 import { bootVerdicts, type ServedNetwork, type Verdict } from './boot-findings.ts';
 import { serverAddressOffered, wrongNetmask, wrongNetwork } from './lease-findings.ts';
 import { clientNames, type DhcpProbe, type Offer, offersText, serversOf } from './offers.ts';

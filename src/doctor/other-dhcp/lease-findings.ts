@@ -1,7 +1,7 @@
 // Judges whether the addresses that another DHCP server offers fit the farm's network. Pure.
 import { inNetwork } from '../../base/addresses.ts';
 import { cidrText, type Network } from '../../config/farm.ts';
-import type { NicAddresses } from '../address-advice.ts';
+import type { NicAddresses } from '../network/address-advice.ts';
 import type { Verdict } from './boot-findings.ts';
 import { type Offer, offersText, serversOf } from './offers.ts';
 

@@ -1,5 +1,5 @@
 // Shows in `farm doctor` what time farm takes it to be, which rooms are open, and the PCs that do not keep their hours.
-import { problemFinding } from '../../doctor/doctor-nodes.ts';
+import { problemFinding } from '../../doctor/nodes/problems.ts';
 import type { DoctorCheck } from '../../feature.ts';
 import { hoursCheck } from './problems.ts';
 import { dayNames, formatWallTime, openingAt, wallTime } from './schedule.ts';

@@ -1,8 +1,8 @@
 // The tasks that a worker process or thread can run, and their outcome.
 import type { FarmError } from '../../base/errors.ts';
+import type { scanForConflicts } from '../../conflicts/scan/scan-task.ts';
 import type { imageFaults } from '../../image-store/image-faults.ts';
 import type { readPackedFarm } from '../../overlays/reading.ts';
-import type { scanForConflicts } from '../../roots/conflicts/scan-task.ts';
 import type { changePasswords } from '../../users/change-passwords.ts';
 import type { makeHomes } from '../../users/make-homes.ts';
 

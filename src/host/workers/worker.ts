@@ -14,7 +14,7 @@ const coreTasks: TaskLoaders = {
     return (await import('../../overlays/reading.ts')).readPackedFarm;
   },
   imageFaults: async () => (await import('../../image-store/image-faults.ts')).imageFaults,
-  scanForConflicts: async () => (await import('../../roots/conflicts/scan-task.ts')).scanForConflicts,
+  scanForConflicts: async () => (await import('../../conflicts/scan/scan-task.ts')).scanForConflicts,
   async changePasswords() {
     await loadFeatureSettings();
     return (await import('../../users/change-passwords.ts')).changePasswords;

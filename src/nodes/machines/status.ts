@@ -4,7 +4,6 @@ import type { AgentReport } from '../../cluster/messages/server/report.ts';
 import { type Farm, macsOf, type Node } from '../../config/farm.ts';
 import type { DamagedImage } from '../../image/manifest.ts';
 import type { OverlayProblem } from '../../overlays/farm-overlay.ts';
-import type { ConflictSummary } from './conflict-summary.ts';
 import { isSilent, type SeenMachine } from './observed.ts';
 import { refusedLoaderOf } from './refused-loaders.ts';
 import type { AgentSummary, MemberReport, NodeStatus, Problem, readStatus } from './status-response.ts';
@@ -26,8 +25,6 @@ export interface FarmStatus extends ReturnType<typeof readStatus> {
   readonly configRejected?: boolean;
   /** Images that nodes cannot boot; absent if no server runs. */
   readonly damagedImages?: readonly DamagedImage[];
-  /** Files that both a node and its image or an overlay have changed. */
-  readonly conflicts?: ConflictSummary;
   /** The problems that a running server and its features have found. `farm status` begins with the urgent ones. */
   readonly problems?: readonly StatusProblem[];
   /** Messages about long work of the server that needs no attention, for the web UI. */

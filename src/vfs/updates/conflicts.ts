@@ -16,7 +16,7 @@
 // This file then folds the divergences that a package manager has caused (packages.ts) into one conflict. A package
 // database and its files are valid only together, so they are shown and reverted together.
 //
-// Nothing here changes the tree. revert.ts ends conflicts, and roots/conflicts/ scans all nodes and caches the result.
+// Nothing here changes the tree. revert.ts ends conflicts, and conflicts/scan/ scans all nodes and caches the result.
 
 import type { Steps } from '../../base/steps.ts';
 import type { Root } from '../private/root.ts';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { isWholeFileSystem } from '../../../src/base/files/mounts.ts';
 import { parseFarm } from '../../../src/config/config.ts';
-import { failedSharedPathFindings } from '../../../src/doctor/shared-space.ts';
+import { failedSharedPathFindings } from '../../../src/doctor/disks/shared-space.ts';
 import { openDiskTree } from '../../../src/vfs/disk/open-disk-tree.ts';
 import { bytesFor, formats } from '../../support/failing-disk/volume.ts';
 import { needs } from '../../support/needs.ts';

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest';
 import { progressLine } from '../../../src/cli/nodes/status.ts';
-import { nodeFindings } from '../../../src/doctor/doctor-nodes.ts';
+import { nodeFindings } from '../../../src/doctor/nodes/problems.ts';
 import type { FarmStatus } from '../../../src/nodes/machines/status.ts';
 import { withProgress } from '../../../src/nodes/machines/status-progress.ts';
 import type { NodeStatus } from '../../../src/nodes/machines/status-response.ts';

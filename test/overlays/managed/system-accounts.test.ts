@@ -1,7 +1,7 @@
 // Tests that a node with its own account files gets the system accounts of a later image.
 import { expect, it } from 'vitest';
 import { loadFarm } from '../../../src/config/config.ts';
-import { managedFileFindings } from '../../../src/doctor/doctor-managed.ts';
+import { managedFileFindings } from '../../../src/doctor/nodes/managed-files.ts';
 import { ServedNode } from './served-node.ts';
 
 const first = {

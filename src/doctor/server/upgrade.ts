@@ -1,0 +1,127 @@
+// Names the steps of an upgrade that are left on this farm, for `farm doctor` (docs/server/upgrading.md).
+import { neighbourMac } from '../../base/network/neighbours.ts';
+import { shellWord } from '../../base/shell.ts';
+import { type Farm, macsOf, type Node } from '../../config/farm.ts';
+import { foldNames } from '../../config/host-range.ts';
+import { type FarmStatus, isReporting } from '../../nodes/machines/status.ts';
+import { type FarmOverlay, isOwnFile } from '../../overlays/farm-overlay.ts';
+import { plainPath } from '../../overlays/overlay-templates.ts';
+import { pathOnNode, readOverlaySources } from '../../templating/sources.ts';
+import type { Finding } from '../finding.ts';
+import { imagesLacking } from '../images-lacking.ts';
+
+const check = 'upgrade';
+
+export interface UpgradeFacts {
+  /** The version of the installed program. */
+  readonly version: string;
+  readonly isService: boolean;
+  /** The paths on the nodes at which the farm's overlay takes the place of a built-in file. */
+  readonly overriddenPaths: readonly string[];
+  /** The images in use that have a boot pack, and whose initramfs is older than 0.6.0. */
+  readonly oldImages: readonly string[];
+  readonly neighbourMac: typeof neighbourMac;
+}
+
+interface Installation extends Pick<UpgradeFacts, 'version' | 'isService'> {
+  readonly builtinOverlays: readonly string[];
+}
+
+type Status = Pick<FarmStatus, 'serving' | 'version' | 'nodes'>;
+
+export function gatherUpgradeFacts(
+  farm: Farm,
+  { good }: Pick<FarmOverlay, 'good'>,
+  { builtinOverlays, version, isService }: Installation,
+): UpgradeFacts {
+  const builtin = new Set(readOverlaySources(builtinOverlays).map(pathOnNode));
+  const own = [...good.values()].filter((source) => isOwnFile(farm.directory, source)).map(pathOnNode);
+  // Doctor asks for a new build of these already.
+  const withoutPack = imagesLacking(farm, 'usesPeers');
+  return {
+    version,
+    isService,
+    overriddenPaths: own.filter((path) => builtin.has(path)).map((path) => `/${plainPath(path)}`),
+    oldImages: imagesLacking(farm, 'watchesTrial').filter((image) => !withoutPack.includes(image)),
+    neighbourMac,
+  };
+}
+
+/** The findings are in the order in which to act on them. */
+export function upgradeFindings(farm: Farm, status: Status, facts: UpgradeFacts): readonly Finding[] {
+  // Nodes get their agents from the running server, and their images can wait.
+  if (status.serving && status.version !== facts.version)
+    return [...hiddenMacFindings(farm, status, facts), ...overrideFindings(facts), oldServerFinding(status, facts)];
+  return [...agentFindings(farm, status, facts), ...facts.oldImages.map(oldInitramfsFinding)];
+}
+
+function oldServerFinding({ version: running = 'older' }: Status, { version, isService }: UpgradeFacts): Finding {
+  return {
+    check,
+    state: 'warn',
+    message: `farm ${version} is installed, but the running server is ${running}`,
+    hint: isService
+      ? 'run systemctl restart farm, and restart farm-batch, farm-sssd and farm-standby-watch too if they run; the nodes can stay on'
+      : 'restart farm serve; the nodes can stay on',
+  };
+}
+
+function overrideFindings({ overriddenPaths }: UpgradeFacts): readonly Finding[] {
+  if (overriddenPaths.length === 0) return [];
+  return [
+    {
+      check,
+      state: 'warn',
+      message: `your overlay has its own versions of built-in files, which an upgrade does not change: ${overriddenPaths.join(' ')}`,
+      hint: 'compare them with the new built-in files: farm overlay diff all',
+    },
+  ];
+}
+
+/** A server older than 0.6.0 serves a node behind any MAC address, and the new one would take it for a stranger. */
+function hiddenMacFindings(farm: Farm, status: Status, facts: UpgradeFacts): readonly Finding[] {
+  if (status.version !== undefined) return [];
+  const running = new Set(status.nodes.filter(isReporting).map(({ name }) => name));
+  const isHidden = (node: Node): boolean => {
+    if (!node.network.checksMacs || node.mac === undefined || !running.has(node.name)) return false;
+    const seen = facts.neighbourMac(node.address, node.network.link.interface);
+    return seen !== undefined && !macsOf(node).includes(seen);
+  };
+  const names = farm.nodes.filter(isHidden).map(({ name }) => name);
+  if (names.length === 0) return [];
+  return [
+    {
+      check,
+      state: 'warn',
+      message: `${foldNames(names)}: the server sees a MAC address that farm.yaml does not list for the node, so the new server would not serve it`,
+      hint:
+        "before the restart, add that NIC to the node's `mac` (ip neigh shows it); behind a bridge that replaces MAC addresses, " +
+        'set `check_mac: false` in the network instead (farm docs reference/boot#addresses-from-another-dhcp-server)',
+    },
+  ];
+}
+
+/** Old agents work beside new ones, and each boot renews one, so this is no warning. */
+function agentFindings(farm: Farm, status: Status, { version }: UpgradeFacts): readonly Finding[] {
+  const outdated = status.nodes.filter((node) => isReporting(node) && (node.agent?.version ?? version) !== version);
+  if (outdated.length === 0) return [];
+  const names = outdated.map(({ name }) => name);
+  const inRam = new Set(farm.nodes.filter(({ profile }) => profile.root === 'ram').map(({ name }) => name));
+  const onNfs = names.filter((name) => !inRam.has(name));
+  const hint =
+    onNfs.length === 0
+      ? undefined
+      : 'if you want the new agent before that, wait until the server has run for a minute, and run: ' +
+        `farm ssh ${shellWord(foldNames(onNfs))} -- systemctl restart farm-agent`;
+  return [
+    { check, state: 'ok', message: `${foldNames(names)}: the agent changes to ${version} at the next boot`, hint },
+  ];
+}
+
+function oldInitramfsFinding(image: string): Finding {
+  return {
+    check,
+    state: 'ok',
+    message: `the image ${image} boots as it is; build or import it again to get what is new in images (farm docs server/upgrading#images)`,
+  };
+}
