@@ -2,13 +2,12 @@
 // checked, which takes twenty times as long and is left to `npm run types`.
 // --if-changed does nothing if the build is newer than its sources.
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { compileC, librariesNotice } from './compile-c.mjs';
 import { addKoffi, koffiArchitectures } from './koffi.mjs';
 import { noticesOf } from './licences.mjs';
 import { flag, readOptions } from './options.mjs';
-import { packMosrun } from './pack-mosrun.mjs';
 import { isBuilt, outputOf, requireNode, top } from './ready.mjs';
 import { requireBanner } from './require-banner.mjs';
 import { separateZodMini } from './separate-zod-mini.mjs';
@@ -81,8 +80,7 @@ const bundleUrl = require('node:url').pathToFileURL(__filename).href;`,
   entryPoints: [join(top, 'src/agent/mfs/thread-main.ts')],
   outfile: join(top, 'dist/agent/farm-files.cjs'),
 });
-const mosrun = packMosrun(readFileSync(join(top, 'src/agent/tools/mosrun'), 'latin1'));
-writeFileSync(join(top, 'dist/agent/mosrun'), mosrun, { encoding: 'latin1', mode: 0o755 });
+copyFileSync(join(top, 'src/agent/tools/mosrun'), join(top, 'dist/agent/mosrun'));
 const missing = compileC('deputy', join(top, 'dist/agent/farm-deputy'));
 if (missing !== undefined) console.warn(`farm: without farm-deputy, only self-contained jobs migrate: ${missing}`);
 const noLibrary = compileC('criu', join(top, 'dist/agent/farm-criu.so'), ['-O2', '-shared', '-fPIC', '-s']);

@@ -5,7 +5,6 @@ import { errorMessage, FarmError, systemCode } from '../base/errors.ts';
 import { readJson } from '../base/json/read.ts';
 import { startAgent } from './daemon.ts';
 import { openAgentLog } from './log.ts';
-import { isFilesThread, serveFilesThread } from './mfs/files-thread.ts';
 import { isTakeOverThread, runTakeOverThread } from './reports/take-over-watch.ts';
 import { defaultSocketPath, readSettings, usage } from './settings/settings.ts';
 import { fetchAgentStatus, printStatus, readStatus } from './status.ts';
@@ -16,9 +15,7 @@ const configErrorStatus = 2;
 
 /** Calls `onStarted` once the daemon has started or failed to. */
 export function runAgentProgram(onStarted: () => void = () => {}): void {
-  // An older agent that is still running starts its files thread from this file.
-  if (isFilesThread()) serveFilesThread();
-  else if (isTakeOverThread()) void runTakeOverThread();
+  if (isTakeOverThread()) void runTakeOverThread();
   else main(process.argv.slice(2), onStarted).catch(fail);
 }
 

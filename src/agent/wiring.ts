@@ -34,7 +34,7 @@ export const now = (): number => performance.now();
 export interface Part {
   /** Reads its files again. */
   poll?(): unknown;
-  /** Saves what would be lost with the machine. Not called when the agent fails or restarts itself. */
+  /** Saves what would be lost with the machine, or with a change of the protocol. Not called when the agent fails or restarts itself. */
   prepareShutdown?(): unknown;
   /** Stops its timers and takes leave of other machines, within `leaveTimeoutMs`. */
   leave?(): unknown;
@@ -61,6 +61,8 @@ interface Shared {
   uses: () => readonly Use[];
   /** True once `migration` and `swap` have started, or have turned out to be absent. */
   hasStartedJobs?: boolean;
+  /** True if the next agent will have another protocol, by the server's latest answer. */
+  isOutdated?: boolean;
   membership?: Membership;
   reporter?: Reporter;
   /** The CPU features of all nodes, by the server's latest answer. */

@@ -4,9 +4,7 @@
 //   id u16 | incarnation u64 | refutation u16 | beat u32 | age u32, ms | flags u8 (bits 0-5: the admin flags in their order, bit 6: lends, bit 7: measured)
 //   guests u16 | version 3 x u8 | speed u32 | cpus u16
 //   measured only: load u32 | utilization u16, 1/10,000 | memory 5 x u32, in 4096-byte pages | rates 4 x u32, in 16 bytes a second | pressure 3 x u16, 1/100 %
-//
-// Older agents refuse a longer entry, so that of a lender has its lent MiB in the lowest bytes of the two disk rates.
-// They ignore bit 6, and see rates that are off by at most 4 kB a second.
+//   lenders only: lent memory u32, in pages
 
 import * as z from 'zod/mini';
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
@@ -117,14 +115,15 @@ const measuredBit = 0x80;
 const u16Max = 0xffff;
 const u32Max = 0xffffffff;
 const pageBytes = 4096;
-const mebibyte = 2 ** 20;
 const rateUnit = 16;
 const bareBytes = 32;
 const measuresBytes = 48;
+const lentBytes = 4;
 
 /** Returns the number of bytes that `writeEntry` writes. */
-export function entryBytes(facts: NodeFacts): number {
-  return facts.measures === undefined ? bareBytes : bareBytes + measuresBytes;
+export function entryBytes({ measures }: NodeFacts): number {
+  if (measures === undefined) return bareBytes;
+  return bareBytes + measuresBytes + (measures.memory.lent === undefined ? 0 : lentBytes);
 }
 
 /** Writes an entry, clamping numbers to their field size. */
@@ -147,19 +146,13 @@ export function writeEntry(writer: ByteWriter, entry: Entry): void {
 function writeMeasures(writer: ByteWriter, { load, utilization, memory, rates, pressure }: Measures): void {
   writer.u32(clampToUint(load, u32Max));
   writer.u16(clampToUint(utilization * 10_000, u16Max));
-  const { total, free, usable, swapTotal, swapFree } = memory;
-  for (const bytes of [total, free, usable, swapTotal, swapFree])
-    writer.u32(Math.min(Math.floor(bytes / pageBytes), u32Max));
+  const writePages = (bytes: number) => writer.u32(Math.min(Math.floor(bytes / pageBytes), u32Max));
+  const { total, free, usable, swapTotal, swapFree, lent } = memory;
+  for (const bytes of [total, free, usable, swapTotal, swapFree]) writePages(bytes);
   const { networkIn, networkOut, diskRead, diskWrite } = rates;
-  const units = (rate: number) => clampToUint(rate / rateUnit, u32Max);
-  const lentMiB = clampToUint((memory.lent ?? 0) / mebibyte, u16Max);
-  const withByte = (rate: number, byte: number) =>
-    memory.lent === undefined ? units(rate) : withoutLowestByte(units(rate)) + byte;
-  writer.u32(units(networkIn));
-  writer.u32(units(networkOut));
-  writer.u32(withByte(diskRead, lentMiB >> 8));
-  writer.u32(withByte(diskWrite, lentMiB & 0xff));
+  for (const rate of [networkIn, networkOut, diskRead, diskWrite]) writer.u32(clampToUint(rate / rateUnit, u32Max));
   for (const percent of [pressure.cpu, pressure.memory, pressure.io]) writer.u16(clampToUint(percent * 100, u16Max));
+  if (lent !== undefined) writePages(lent);
 }
 
 /** Reads an entry. Throws `WireError` `short` or `entry.…`. */
@@ -177,8 +170,7 @@ export function readEntry(reader: ByteReader): Entry {
   const cpus = reader.u16();
   if (cpus === 0) throw new WireError('entry.cpus', at, `node ${id} has no CPUs`);
   if (speed === 0) throw new WireError('entry.speed', at - 4, `node ${id} without speed`);
-  const plain = (bits & measuredBit) === 0 ? undefined : readMeasures(reader);
-  const measures = plain === undefined || (bits & lendsBit) === 0 ? plain : withLentMemory(plain);
+  const measures = (bits & measuredBit) === 0 ? undefined : readMeasures(reader, (bits & lendsBit) !== 0);
   return {
     id,
     incarnation,
@@ -189,7 +181,7 @@ export function readEntry(reader: ByteReader): Entry {
   };
 }
 
-function readMeasures(reader: ByteReader): Measures {
+function readMeasures(reader: ByteReader, lends: boolean): Measures {
   const load = reader.u32();
   const utilization = reader.u16() / 10_000;
   const pages = () => reader.u32() * pageBytes;
@@ -201,21 +193,8 @@ function readMeasures(reader: ByteReader): Measures {
   const rate = () => reader.u32() * rateUnit;
   const rates = { networkIn: rate(), networkOut: rate(), diskRead: rate(), diskWrite: rate() };
   const percent = () => reader.u16() / 100;
-  return { load, utilization, memory, rates, pressure: { cpu: percent(), memory: percent(), io: percent() } };
-}
-
-function withLentMemory({ memory, rates, ...others }: Measures): Measures {
-  const read = rates.diskRead / rateUnit;
-  const write = rates.diskWrite / rateUnit;
-  return {
-    ...others,
-    memory: { ...memory, lent: (((read & 0xff) << 8) | (write & 0xff)) * mebibyte },
-    rates: { ...rates, diskRead: withoutLowestByte(read) * rateUnit, diskWrite: withoutLowestByte(write) * rateUnit },
-  };
-}
-
-function withoutLowestByte(value: number): number {
-  return value - (value & 0xff);
+  const pressure = { cpu: percent(), memory: percent(), io: percent() };
+  return { load, utilization, memory: lends ? { ...memory, lent: pages() } : memory, rates, pressure };
 }
 
 export function readId(reader: ByteReader): number {

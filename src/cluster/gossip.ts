@@ -1,7 +1,7 @@
 // Encodes and decodes gossip datagrams, authenticated by HMAC-SHA256 truncated to 128 bits (RFC 2104 5).
 // The format is specific to farm:
 //
-// header   magic u32 | version u8 | kind u8 | cluster: length u8, ASCII | sender u16 | recipient u16
+// header   magic u32 | protocol u8 | kind u8 | cluster: length u8, ASCII | sender u16 | recipient u16
 // ...      incarnation u64 | echo u64 | sequence u32 | subject u16 | claims u8 | entries u8
 // claims   each: id u16 | state u8 | incarnation u64 | refutation u16
 // entries  see cluster/entry.ts; the sender's own comes first
@@ -9,10 +9,12 @@
 //
 // Replay protection needs no clock: `echo` is the recipient's incarnation, which changes on every start, and
 // `sequence` increases with each datagram within the sender's incarnation.
+
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { WireError } from '../base/errors.ts';
 import { hmac, isSameSecret } from '../base/secrets.ts';
 import { type Entry, entryBytes, readEntry, readId, readSafeInteger, writeEntry } from './entry.ts';
+import { agentProtocol } from './protocol.ts';
 
 /** Fits one Ethernet frame with IP, UDP and tunnel headers, so it is never fragmented. */
 export const maxGossipBytes = 1400;
@@ -20,14 +22,13 @@ export const maxGossipBytes = 1400;
 /** Long enough for any farm name. */
 const maxClusterNameLength = 32;
 const magic = 0x4641524d; // "FARM"
-const version = 2;
 export const macBytes = 16;
 const fixedBytes = 4 + 1 + 1 + 1 + 2 + 2 + 8 + 8 + 4 + 2 + 1 + 1 + macBytes;
 const claimBytes = 13;
 
 /**
- * Append only: versions are mixed during an upgrade. `push`: state update, answered by `ack`; `ask`: request to probe
- * `subject`; `relay`: `subject` just replied to the sender; `leave`: the sender is leaving.
+ * `push`: state update, answered by `ack`; `ask`: request to probe `subject`; `relay`: `subject` just replied to the
+ * sender; `leave`: the sender is leaving.
  */
 const kinds = ['push', 'ack', 'ask', 'relay', 'leave'] as const;
 export type Kind = (typeof kinds)[number];
@@ -87,7 +88,7 @@ export function gossipBytes(gossip: Gossip): number {
 export function encodeGossip(gossip: Gossip, key: Buffer): Buffer {
   const writer = new ByteWriter(maxGossipBytes);
   writer.u32(magic);
-  writer.u8(version);
+  writer.u8(agentProtocol);
   writer.u8(kinds.indexOf(gossip.kind) + 1);
   writer.u8(gossip.cluster.length);
   writer.put(Buffer.from(gossip.cluster, 'latin1'));
@@ -115,7 +116,7 @@ export function encodeGossip(gossip: Gossip, key: Buffer): Buffer {
  * with `short`, `gossip.…` or `entry.…`.
  */
 export function decodeGossip(bytes: Buffer, keys: readonly Buffer[]): Gossip {
-  const reader = openDatagram(bytes, magic, version, 'gossip');
+  const reader = openDatagram(bytes, magic, 'gossip');
   const kind = kinds[reader.u8() - 1];
   const cluster = readCluster(reader);
   if (!hasValidHmac(bytes, keys))
@@ -148,15 +149,15 @@ export function decodeGossip(bytes: Buffer, keys: readonly Buffer[]): Gossip {
   return { ...head, claims, entries };
 }
 
-/** Checks length, magic and version, and returns a reader for the rest up to the HMAC. */
-export function openDatagram(bytes: Buffer, expectedMagic: number, expectedVersion: number, what: string): ByteReader {
+/** Checks length, magic and protocol, and returns a reader for the rest up to the HMAC. */
+export function openDatagram(bytes: Buffer, expectedMagic: number, what: string): ByteReader {
   if (bytes.length > maxGossipBytes)
     throw new WireError(`${what}.long`, maxGossipBytes, `${bytes.length} bytes is too long for ${what}`);
   const reader = new ByteReader(bytes, 0, Math.max(0, bytes.length - macBytes));
   if (reader.u32() !== expectedMagic) throw new WireError(`${what}.magic`, 0, `not ${what}`);
   const sent = reader.u8();
-  if (sent !== expectedVersion)
-    throw new WireError(`${what}.version`, 4, `version ${sent} of ${what}, this node speaks ${expectedVersion}`);
+  if (sent !== agentProtocol)
+    throw new WireError(`${what}.version`, 4, `version ${sent} of ${what}, this node speaks ${agentProtocol}`);
   return reader;
 }
 

@@ -8,7 +8,7 @@ const registerSets: readonly string[] = ['avx', 'mpx', 'avx512f', 'amx_tile', 'a
 /** If a tunable hides both instructions, glibc uses FXSAVE, whose area has the same size on every CPU. */
 export const xsaveInstructions: readonly string[] = ['xsave', 'xsavec'];
 
-/** Pseudo flag among a job's features: its C library uses FXSAVE although the CPU has XSAVE. Older agents ignore it. */
+/** Pseudo flag among a job's features: its C library uses FXSAVE although the CPU has XSAVE. */
 const fxsaveFlag = 'glibc_fxsave';
 
 export function usesXsave(features: readonly string[]): boolean {

@@ -12,7 +12,7 @@
 #include "system.h"
 
 // The same as `deputyProtocol` in the agent.
-#define PROTOCOL 5
+#define PROTOCOL 6
 // Loaded pages come with this much of the next one, to complete an instruction for guest/guards.c.
 #define LOOKAHEAD_BYTES 3
 #define LOAD_BYTES (128 * 1024UL)

@@ -10,6 +10,7 @@ import { resultsPath } from '../cluster/messages/server/ctl-commands.ts';
 import { overlayUpdatePath } from '../cluster/messages/server/overlay.ts';
 import { reportPath } from '../cluster/messages/server/report.ts';
 import { nonceHeader, signatureHeader, staleNonceStatus } from '../cluster/messages/server/signature.ts';
+import { agentProtocol, outdatedHeader } from '../cluster/protocol.ts';
 import type { Node } from '../config/farm.ts';
 import { trustOf } from '../config/trust.ts';
 import type { BootActions } from '../nodes/machines/action-store.ts';
@@ -142,5 +143,6 @@ function onReport({ bootTracker, actions, clock }: NodeCallParts, request: HttpR
     bootTracker.announceStep(node, { kind: 'report', report });
   }
   actions.note(node.name, 'running', clock.now());
-  return { ...answer, headers };
+  const isOutdated = report !== undefined && report.protocol !== agentProtocol;
+  return { ...answer, headers: isOutdated ? { ...headers, [outdatedHeader]: 'yes' } : headers };
 }

@@ -83,7 +83,7 @@ export class RamRoots {
     return listOverlay(base, client, unpacked, imageIndependentPaths);
   }
 
-  isFollowing(name: string): boolean {
+  private isFollowing(name: string): boolean {
     return this.parts.clock.now() - (this.lastRequests.get(name)?.at ?? Number.NEGATIVE_INFINITY) < followingMs;
   }
 

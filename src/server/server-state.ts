@@ -20,7 +20,6 @@ import { BootTracker } from '../nodes/machines/boot-tracker.ts';
 import { DisruptedNodes } from '../nodes/machines/disrupted-nodes.ts';
 import { Registrar } from '../nodes/machines/register.ts';
 import { isReporting } from '../nodes/machines/status.ts';
-import { OutdatedMaps } from '../nodes/outdated-maps.ts';
 import { bootPlan } from '../nodes/planning.ts';
 import { LiveFarm, type LiveFarmOptions } from '../overlays/live.ts';
 import { type LeaseStore, leasesFile, openLeases } from '../protocols/dhcp/leases/lease-store.ts';
@@ -46,7 +45,6 @@ export class ServerState {
   readonly bootVersions: BootVersions;
   readonly bootTracker: BootTracker;
   readonly disrupted: DisruptedNodes;
-  readonly outdatedMaps: OutdatedMaps;
   readonly actions: BootActions;
   readonly registrar: Registrar;
   readonly follower: AddressFollower;
@@ -82,7 +80,6 @@ export class ServerState {
       log,
       (node) => this.follower.hasMoved(node),
     );
-    this.outdatedMaps = new OutdatedMaps(live, (node) => this.bootTracker.machineOf(node), clock);
     this.actions = new BootActions(live, log);
     this.registrar = new Registrar({ live, log, clock });
     this.follower = new AddressFollower({

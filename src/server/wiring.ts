@@ -1,4 +1,5 @@
 // Connects the server's state, the features and the web UI to the callbacks that the protocols need. It starts nothing.
+
 import type { Ipv4 } from '../base/addresses.ts';
 import { ChunkCache } from '../boot/http/chunk-cache.ts';
 import { SendScheduler } from '../boot/http/send-scheduler.ts';
@@ -10,6 +11,7 @@ import { ConflictWatch } from '../conflicts/watch.ts';
 import { runInWorker } from '../host/workers/run-in-worker.ts';
 import { withNextImages } from '../nodes/images/outdated-nodes.ts';
 import { FirmwareBoots } from '../nodes/machines/firmware-boots.ts';
+import { outdatedAgentProblems } from '../nodes/machines/outdated-agents.ts';
 import type { FarmStatus } from '../nodes/machines/status.ts';
 import { withProgress } from '../nodes/machines/status-progress.ts';
 import { createDhcpCallbacks } from '../nodes/planning.ts';
@@ -215,7 +217,7 @@ export class Wiring {
     const problems = [
       ...this.obstacles.problems(reader),
       ...this.state.disrupted.problems(),
-      ...this.state.outdatedMaps.problems((name) => this.ramRoots.isFollowing(name)),
+      ...outdatedAgentProblems(nodes),
       ...this.ramRoots.problems(),
       ...(seen.problems ?? []),
     ];

@@ -1,13 +1,12 @@
-// A lender's gossip entry, as read by agents that know about lending and by older ones.
+// A lender's gossip entry.
 import { expect, it } from 'vitest';
 import { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
-import { type NodeFacts, readEntry, writeEntry } from '../../src/cluster/entry.ts';
+import { entryBytes, type NodeFacts, readEntry, writeEntry } from '../../src/cluster/entry.ts';
 import { readFacts } from '../../src/cluster/messages/server/facts.ts';
 import { facts, measures } from './facts.ts';
 
 const rates = { ...measures.rates, diskRead: 2 ** 20, diskWrite: 0 };
 const lender = { ...facts, measures: { ...measures, rates, memory: { ...measures.memory, lent: 1234 * 2 ** 20 } } };
-const flagsOffset = 20;
 
 function encoded(of: NodeFacts): Buffer {
   const writer = new ByteWriter();
@@ -20,12 +19,6 @@ it('reaches other nodes and the server', () => {
   expect(readFacts(JSON.parse(JSON.stringify(lender)))).toEqual(lender);
 });
 
-it('is an ordinary entry to an agent that ignores the flag', () => {
-  const bytes = encoded(lender);
-  bytes.writeUInt8(bytes.readUInt8(flagsOffset) & ~0x40, flagsOffset);
-  expect(bytes).toHaveLength(encoded(facts).length);
-  expect(readEntry(new ByteReader(bytes)).facts).toEqual({
-    ...facts,
-    measures: { ...measures, rates: { ...rates, diskRead: 2 ** 20 + 64, diskWrite: 3360 } },
-  });
+it('counts with its full length in a datagram', () => {
+  expect(encoded(lender)).toHaveLength(entryBytes(lender));
 });

@@ -87,10 +87,6 @@ test('CPUs that only glibc finds alike get a tunable, with which self-contained 
   expect(cpuMismatch(arrowLake, featuresOfLimitedJob(zen3, allowed))).toBeUndefined();
 });
 
-test('the shorter report of an older agent does not count as another CPU', () => {
-  expect(serverWith(zen3, dispatchFeaturesIn(zen3))).toEqual({ common: 'all', doctor: [] });
-});
-
 test('a self-contained job is not refused for flags that it cannot depend on', () => {
   expect(cpuMismatch(broadwell, [...broadwell, 'hle', 'cldemote', 'mmxext', 'lwp', 'enqcmd'])).toBeUndefined();
   expect(cpuMismatch(arrowLake, featuresOfFxsaveJob(coffeeLake))).toBeUndefined();

@@ -29,7 +29,6 @@ test.each([
 ])('the registers of %s block migration, return home and restore', (registers, from, to) => {
   const reason = `larger XSAVE area (${registers})`;
   expect(versionMismatch(node(to), node(from))).toContain(reason);
-  expect(versionMismatch(node(to), node(from), true)).toContain(reason);
   expect(restoreIncompatibility(node(to), { spec: { home: 1 } as JobSpec, versions: node(from) }, 1)).toContain(reason);
 });
 

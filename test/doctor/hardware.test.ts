@@ -29,7 +29,7 @@ test.each([
   expect(firmwareHint(file, { name: 'a', suite, packages })).toContain(hint);
 });
 
-test('nodes that lack the same share a finding, and an older agent gives none', async () => {
+test('nodes that lack the same share a finding', async () => {
   const names = ['n1', 'n2', 'n3', 'n4'];
   makeSmallFarm(top, [
     'name: lab',

@@ -123,7 +123,7 @@ describe('on request', { timeout: 90_000 }, () => {
     expect(await nodes.run('HOME=/root notices')).toBe('');
   });
 
-  test('a stay that an older agent began, without a record of consent, is ended', async () => {
+  test('an unprotected stay without a record of consent is ended', async () => {
     nodes.start(sleeper);
     const pid = await moved();
     await nodes.run(`sed -i 's/,"chosenNode":2//' /run/farm-agent/originals/1-${pid}-*/record`);

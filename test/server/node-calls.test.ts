@@ -27,6 +27,7 @@ import { createBootDelivery } from '../../src/server/boot-delivery.ts';
 import { bootFiles } from '../../src/server/boot-files.ts';
 import { confirmBootKey } from '../../src/server/boot-key.ts';
 import { farmRoutes, type RouteParts } from '../../src/server/routes.ts';
+import { idleReport } from '../cluster/reports.ts';
 
 const mac = '52:54:00:00:00:01';
 const bootKey = '0123456789abcdef'.repeat(4);
@@ -76,20 +77,7 @@ function call(target: string, body?: Buffer, headers = {}) {
 }
 
 function report(state: string, uptime = 100): Buffer {
-  const machine = { uptime, load: 0, cpus: 1, memory: { total: 2, available: 1 } };
-  const cluster = { counts: { unknown: 0, alive: 1, suspect: 0, dead: 0, left: 0 }, members: [], seen: [] };
-  return Buffer.from(
-    JSON.stringify({
-      name: 'n1',
-      id: 1,
-      incarnation: 9,
-      stage: state,
-      system: 'running',
-      version: '0.3.0',
-      ...machine,
-      ...cluster,
-    }),
-  );
+  return Buffer.from(JSON.stringify({ ...idleReport, incarnation: 9, stage: state, uptime }));
 }
 
 /** Sends a report as the agent does. Returns a function that replays it. */

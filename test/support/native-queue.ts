@@ -26,6 +26,7 @@ import { checkpointsPath } from '../../src/cluster/messages/server/jobs.ts';
 import type { AgentReport } from '../../src/cluster/messages/server/report.ts';
 import { sharedDirectory } from '../../src/config/directory.ts';
 import { LiveFarm } from '../../src/overlays/live.ts';
+import { idleReport } from '../cluster/reports.ts';
 import { ip, makeSpaces, removeNamespaces } from '../interop/support/namespaces.ts';
 import { buildImageOnce } from './build-once.ts';
 import { command, farm, makeFarm, runImageBuild, top } from './farm-under-test.ts';
@@ -218,21 +219,12 @@ export class NativeQueue {
     const id = ids[node];
     const facts = { flags: { ...noFlags, block }, guests: 0, version: '1', speed: 1, cpus: 1, measures: undefined };
     const report: AgentReport = {
+      ...idleReport,
       name: node,
       id,
-      incarnation: 1,
       stage,
-      system: 'running',
-      uptime: 1,
-      load: 0,
-      cpus: 1,
-      memory: { total: 1, available: 1 },
-      version: '1',
-      counts: { unknown: 0, alive: 0, suspect: 0, dead: 0, left: 0 },
-      members: [],
       seen: [{ id, state: 'alive', age: 0, facts }],
       hardware: ownHardware(),
-      people: [],
       ...told,
     };
     const curl = [

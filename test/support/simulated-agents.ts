@@ -14,16 +14,19 @@ import { readKey } from '../../src/config/edit/key-file.ts';
 import type { Node } from '../../src/config/farm.ts';
 import { nodesKey } from '../../src/overlays/values.ts';
 import { facts, measures } from '../cluster/facts.ts';
+import { idleReport } from '../cluster/reports.ts';
 
 export interface AgentChange {
   readonly node: string;
   readonly isSilent?: boolean;
   readonly people?: readonly number[];
   readonly failedUnits?: readonly string[];
-  /** Default: `person` if there are `people`. An agent that is `old` reports none. */
-  readonly uses?: readonly string[] | 'old';
+  /** Default: `person` if there are `people`. */
+  readonly uses?: readonly string[];
   /** The uses that have begun since the last report, which the agent finds when it is asked to go down. */
   readonly lateUses?: readonly string[];
+  /** Its agent has another protocol than the server's. */
+  readonly isOutdated?: boolean;
   /** The node has shut down. */
   readonly isOff?: boolean;
   /** The version of the image that the node runs. */
@@ -44,9 +47,9 @@ const map = {
 const changes = new Map<string, AgentChange>();
 const tell = (event: string, fields: object = {}): void => console.log(JSON.stringify({ event, ...fields }));
 
-function usesOf(name: string): readonly string[] | undefined {
+function usesOf(name: string): readonly string[] {
   const { people = [], uses = people.length > 0 ? ['person'] : [] } = changes.get(name) ?? {};
-  return uses === 'old' ? undefined : uses;
+  return uses;
 }
 
 function reportOf({ name, id }: Node, jobs: readonly JobReported[]): AgentReport {
@@ -54,23 +57,20 @@ function reportOf({ name, id }: Node, jobs: readonly JobReported[]): AgentReport
   const utilization = (1 + Math.sin(id + Date.now() / 20_000)) / 2;
   const memory = { ...measures.memory, total: 2 ** 32, free: 2 ** 30 * (1 + (id % 3)) };
   return {
+    ...idleReport,
+    ...(changes.get(name)?.isOutdated === true && { protocol: undefined }),
     name,
     id,
-    incarnation: 1,
     stage: changes.get(name)?.isOff === true ? 'leaving' : 'up',
-    system: 'running',
     failedUnits,
-    takesJobs: true,
     uptime,
     image,
     load: 100,
     cpus: 4,
-    version: '0.1.0',
     people,
     uses: usesOf(name),
     memory: { total: memory.total, available: memory.free },
     counts: { unknown: 0, alive: nodes.length - 1, suspect: 0, dead: 0, left: 0 },
-    members: [],
     seen: [
       {
         id,

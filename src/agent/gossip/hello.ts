@@ -1,16 +1,17 @@
 // Encodes and decodes the datagrams by which nodes without a map find each other, authenticated as gossip is.
 // They are sent by multicast or to known addresses. The layout is farm's own, because that of omdiscd is lost.
 //
-//   magic u32 | version u8 | kind u8 | cluster: length u8, ASCII | id u16 | incarnation u64 | echo u64 | sequence u32
+//   magic u32 | protocol u8 | kind u8 | cluster: length u8, ASCII | id u16 | incarnation u64 | echo u64 | sequence u32
 //   addresses u8 x IPv4 | peers u8 x (id u16 | IPv4) | 16 bytes of HMAC-SHA256
+
 import { type Ipv4, ipv4Bytes, ipv4FromBytes } from '../../base/addresses.ts';
 import { type ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { WireError } from '../../base/errors.ts';
 import { readId, readSafeInteger } from '../../cluster/entry.ts';
 import { computeHmac, hasValidHmac, openDatagram, readCluster } from '../../cluster/gossip.ts';
+import { agentProtocol } from '../../cluster/protocol.ts';
 
 const magic = 0x46415244; // "FARD"
-const version = 1;
 /** omdiscd's interface limit. */
 export const maxHelloAddresses = 6;
 export const maxHelloPeers = 32;
@@ -35,7 +36,7 @@ export interface Hello {
 export function encodeHello(hello: Hello, key: Buffer): Buffer {
   const writer = new ByteWriter();
   writer.u32(magic);
-  writer.u8(version);
+  writer.u8(agentProtocol);
   writer.u8(kinds.indexOf(hello.kind) + 1);
   writer.u8(hello.cluster.length);
   writer.put(Buffer.from(hello.cluster, 'latin1'));
@@ -56,7 +57,7 @@ export function encodeHello(hello: Hello, key: Buffer): Buffer {
 
 /** Reads and authenticates a datagram. Throws `WireError` with `short`, `hello.…`, `gossip.cluster` or `entry.…`. */
 export function decodeHello(bytes: Buffer, keys: readonly Buffer[]): Hello {
-  const reader = openDatagram(bytes, magic, version, 'hello');
+  const reader = openDatagram(bytes, magic, 'hello');
   const kind = kinds[reader.u8() - 1];
   const cluster = readCluster(reader);
   if (!hasValidHmac(bytes, keys))

@@ -27,7 +27,7 @@ export interface GuestEviction {
   /** Returns the effective flags. */
   flags(): AdminFlags;
   isSeated(): boolean;
-  /** Evicts guests permanently. Resolves when `waiting` returns 0, or on timeout. */
+  /** Evicts guests, and keeps this node's own processes here, for good. Resolves when `waiting` returns 0, or on timeout. */
   evacuate(waiting: () => number): Promise<void>;
   close(): void;
 }
@@ -54,8 +54,11 @@ export function startGuestEviction({ rule, flags, guests, announce, now, log }: 
 
   return {
     isSeated: () => isSeated,
-    flags: () =>
-      isSeated || isEvacuating ? { ...flags(), block: true, expel: flags().expel || guests() > 0 } : flags(),
+    flags() {
+      const set = flags();
+      if (!isSeated && !isEvacuating) return set;
+      return { ...set, block: true, expel: set.expel || guests() > 0, lstay: set.lstay || isEvacuating };
+    },
     async evacuate(waiting) {
       isEvacuating = true;
       announce();

@@ -18,8 +18,6 @@ import { defineCall, readNothing } from '../../cluster/messages/envelope.ts';
 import { moveReasons } from '../balancing-rules/situation.ts';
 import { readJobOffer } from './moves.ts';
 
-/** Version of the messages between the two sides of farm-deputy. Raise it, and `PROTOCOL` there, whenever they change. */
-export const deputyProtocol = 5;
 /** One key of 32 bytes for each direction. */
 export const deputyKeyBytes = 64;
 
@@ -40,12 +38,11 @@ export const readGuestIdentity = objectParser(() => ({
 }));
 
 const requirements = {
-  protocol: integer,
   /** CPU features of the home, and those that the program depends on. */
   homeFeatures: features,
   neededFeatures: features,
   /** The CPUs on which the program has met an instruction that they lack. */
-  avoidedCpus: optional(listOf(maxAvoidedCpus, cpuModel)),
+  avoidedCpus: listOf(maxAvoidedCpus, cpuModel),
 };
 const readRequirements = objectParser(() => requirements);
 export type HostRequirements = ReturnType<typeof readRequirements>;
@@ -72,7 +69,7 @@ export type CommonDirectory = ReturnType<typeof readCommonDirectory>;
 
 /**
  * Asks a node to host the copy of a process. `port`: the TCP port on which it awaits the deputy. `directories`: those
- * that other nodes may have too; absent if the node takes no delegated files, since it is sealed or older.
+ * that other nodes may have too; absent if the node takes no delegated files, since it is sealed.
  */
 export const hostCall = defineCall(
   'adoption.host',
@@ -80,7 +77,7 @@ export const hostCall = defineCall(
   objectParser(() => ({
     port: integerIn(1, 65535),
     directories: optional(listOf(maxCommonDirectories, readCommonDirectory.schema)),
-    cpuModel: optional(cpuModel),
+    cpuModel,
   })),
 );
 export type HostReply = ReturnType<typeof hostCall.readReply>;
@@ -95,7 +92,7 @@ export const cancelCall = defineCall(
 /**
  * The host's balancer asks the home to move a process. `waits`: the fraction of its time that it waits for trips.
  * `locked`: its user has forbidden moves. `stays`: it does not move. `avoided`: the nodes where it cannot or may not
- * run. An older agent omits the optional fields.
+ * run.
  */
 export const moveOnCall = defineCall(
   'adoption.move',
@@ -103,8 +100,8 @@ export const moveOnCall = defineCall(
     job: jobIdSchema,
     to: integerIn(1),
     reason: z.enum(moveReasons),
-    waits: optional(nonNegative),
+    waits: nonNegative,
   })),
-  objectParser(() => ({ locked: flag, stays: optional(flag), avoided: optional(listOf(maxNodeId, integer)) })),
+  objectParser(() => ({ locked: flag, stays: flag, avoided: listOf(maxNodeId, integer) })),
 );
 export type MoveOnRequest = ReturnType<typeof moveOnCall.readRequest>;

@@ -81,7 +81,7 @@ export const lockHandoverCall = defineCall(
   readNothing,
 );
 
-/** Queries a node's boot id. Unsupported by agents without locking. */
+/** Queries a node's boot id. */
 export const bootCall = defineCall(
   'locks.boot',
   () => ({}),

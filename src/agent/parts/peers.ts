@@ -50,7 +50,7 @@ export function connectPeers(wiring: Wiring, member: Member, map: MapWatcher): P
     });
   return {
     poll: () => alwaysOn?.poll(),
-    prepareShutdown: () => Promise.all([evacuateGuests(wiring), recallLentMemory(wiring)]),
+    prepareShutdown: () => Promise.all([evacuateGuests(wiring), bringHome(wiring), recallLentMemory(wiring)]),
     async handOver() {
       await started;
       shared.swap?.borrower.close();
@@ -162,9 +162,17 @@ async function evacuateGuests({ shared: { migration }, eviction }: Wiring): Prom
   await migration.killLockHolders();
 }
 
-/** If the machine is shutting down, waits until other nodes have moved their pages away. */
-async function recallLentMemory({ shared: { swap } }: Wiring): Promise<void> {
-  if (swap?.lender === undefined || !(await isStopping())) return;
+/** If an agent with another protocol follows this one, takes every process to its home while the nodes can still talk. */
+async function bringHome({ shared: { migration, isOutdated }, eviction }: Wiring): Promise<void> {
+  if (migration === undefined || isOutdated !== true || (await isStopping())) return;
+  migration.reconsiderGuests();
+  migration.source.bring();
+  await eviction.evacuate(() => migration.movableGuests() + migration.source.abroad());
+}
+
+/** If the machine is shutting down, or changes its protocol, waits until other nodes have moved their pages away. */
+async function recallLentMemory({ shared: { swap, isOutdated } }: Wiring): Promise<void> {
+  if (swap?.lender === undefined || (isOutdated !== true && !(await isStopping()))) return;
   swap.borrower.stopBorrowing();
   await swap.lender.recall();
 }

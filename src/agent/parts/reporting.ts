@@ -1,5 +1,8 @@
 // The part that reports to the server, and acts on its replies.
+
 import { parseCommonFeatures } from '../../cluster/cpu-features.ts';
+import { standbyHeader } from '../../cluster/messages/server/take-over.ts';
+import { outdatedHeader } from '../../cluster/protocol.ts';
 import { linkSpeed } from '../machine/link-speed.ts';
 import { loggedInUids } from '../machine/logged-in-users.ts';
 import { watchLoginScreen } from '../machine/login-screen.ts';
@@ -34,8 +37,9 @@ export function startReporting(wiring: Wiring, member: Member, mounts: MountWatc
         table,
       ),
     key: () => keys()[0],
-    answered(body, hasStandby) {
-      if (hasStandby) takeOverWatch ??= watchForTakeOver(wiring);
+    answered(body, headers) {
+      wiring.shared.isOutdated = outdatedHeader in headers;
+      if (standbyHeader in headers) takeOverWatch ??= watchForTakeOver(wiring);
       takeOverWatch?.reported(keys()[0]);
       runCommands(body);
       wiring.shared.commonFeatures = parseCommonFeatures(body) ?? wiring.shared.commonFeatures;

@@ -4,6 +4,7 @@ import { instructionFlagsIn } from '../../cluster/cpu-features.ts';
 import type { Measures } from '../../cluster/entry.ts';
 import type { MemberTable } from '../../cluster/members.ts';
 import type { AgentReport } from '../../cluster/messages/server/report.ts';
+import { agentProtocol } from '../../cluster/protocol.ts';
 import { ownFeatures } from '../jobs/node/versions.ts';
 import { ownHardware } from '../machine/hardware.ts';
 import { uptime } from '../machine/sample.ts';
@@ -50,6 +51,13 @@ export function reportComposer(
       hardware,
       ...instructions,
     };
-    return { ...own, ...machine, incarnation: table.incarnation, ...reportMembers(table, now()), seen };
+    return {
+      ...own,
+      ...machine,
+      protocol: agentProtocol,
+      incarnation: table.incarnation,
+      ...reportMembers(table, now()),
+      seen,
+    };
   };
 }

@@ -5,7 +5,6 @@ import { acceptedText, requestText, type TextResponse } from '../../base/network
 import { maxCommandsBytes } from '../../cluster/messages/server/ctl-commands.ts';
 import { type AgentReport, reportPath } from '../../cluster/messages/server/report.ts';
 import { nonceHeader, signatureHeader, signReport, staleNonceStatus } from '../../cluster/messages/server/signature.ts';
-import { standbyHeader } from '../../cluster/messages/server/take-over.ts';
 
 const responseTimeoutMs = 3000;
 /** Backoff keeps 1,000 nodes from flooding a recovering server. */
@@ -21,8 +20,8 @@ export interface ReporterOptions {
   readonly report: () => AgentReport;
   /** Returns the cluster's key, which signs the reports. */
   readonly key: () => Buffer;
-  /** Receives each response body, which may contain commands, and whether the farm has a standby. */
-  readonly answered?: (body: string, hasStandby: boolean) => void;
+  /** Receives each response body, which may contain commands, and its headers. */
+  readonly answered?: (body: string, headers: TextResponse['headers']) => void;
   readonly log: Log;
 }
 
@@ -83,7 +82,7 @@ export class Reporter {
     if (response.status === staleNonceStatus) response = await post(this.options, nonceOf(response), timeout, signal);
     this.nonce = nonceOf(response);
     const text = acceptedText(response);
-    this.options.answered?.(text, standbyHeader in response.headers);
+    this.options.answered?.(text, response.headers);
   }
 
   private schedule(delay: number): void {

@@ -2,7 +2,7 @@
 
 import { FarmError } from '../../base/errors.ts';
 import { readJson } from '../../base/json/read.ts';
-import { type Login, loginsPath, obeysTrustParameter, readLogins } from '../../cluster/messages/server/peers.ts';
+import { type Login, loginsPath, readLogins } from '../../cluster/messages/server/peers.ts';
 import { isUserId } from '../../cluster/user-ids.ts';
 import type { FetchFromServer } from './server-client.ts';
 
@@ -42,7 +42,7 @@ export class Logins {
     if (known !== undefined && this.now() < known.expiresAt) return known.logins;
     const fresh: CachedLogins = {
       expiresAt: Number.POSITIVE_INFINITY,
-      logins: this.fetchText(`${loginsPath}?id=${node}&${obeysTrustParameter}`)
+      logins: this.fetchText(`${loginsPath}?id=${node}`)
         .then((body) => readJson(body, readLogins).logins)
         .finally(() => {
           fresh.expiresAt = this.now() + loginsCacheMs;

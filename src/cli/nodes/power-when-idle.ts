@@ -83,7 +83,7 @@ async function tryNode(
       reason: `stays on, because ${describeUses(uses)}`,
       remedy: `to interrupt whoever uses it: farm power ${order}`,
     } as const;
-    return uses.includes('old-agent') ? { outcome } : { outcome, uses };
+    return { outcome, uses };
   } catch (error) {
     return { outcome: failedOutcome(error) };
   }

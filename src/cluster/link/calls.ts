@@ -5,7 +5,7 @@ import { errorMessage, FarmError, WireError } from '../../base/errors.ts';
 import { type LinkReply, type LinkRequest, readReplyFrame, readRequestFrame } from '../messages/envelope.ts';
 import { firstFrame } from './first-frame.ts';
 import { encodeFrame, frameReader } from './frames.ts';
-import { type Link, unknownCallHint } from './link.ts';
+import type { Link } from './link.ts';
 import { LinkRpcClient, pingCallName } from './rpc-client.ts';
 
 /** Per peer; further requests wait in the stream. Requests and replies are at most 1 MiB each. */
@@ -90,7 +90,7 @@ export class LinkCalls implements Pick<Link, 'call' | 'answer'> {
         throw new FarmError(
           'link.refused',
           `node ${from} sent a request that this node does not support`,
-          unknownCallHint,
+          'its agent may still be starting; try again',
         );
       return encodeFrame({ number, ok: true, value: await handle(from, body) });
     } catch (error) {

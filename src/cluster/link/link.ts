@@ -1,6 +1,5 @@
 // The link's public interface: streams to other nodes and typed RPC.
 import type { Duplex } from 'node:stream';
-import { FarmError } from '../../base/errors.ts';
 import type { Call } from '../messages/envelope.ts';
 
 /** Mutually authenticated, encrypted streams between agents. */
@@ -40,13 +39,6 @@ export async function callNode<Request, Reply>(
   request: Request,
 ): Promise<Reply> {
   return call.readReply(await link.call(node, call.name, request));
-}
-
-/** Agents of all versions send this hint with a call that they lack, and no code of its own. */
-export const unknownCallHint = 'do both run the same version?';
-
-export function isUnknownCall(error: unknown): boolean {
-  return error instanceof FarmError && error.hint === unknownCallHint;
 }
 
 /** Registers a typed handler. Invalid requests are rejected before it runs. */

@@ -2,10 +2,10 @@
 // ephemeral Diffie-Hellman (RFC 8446 2.2).
 //
 // A caller is identified twice: its address must be in the map, or be the server's, and its key's identity must name
-// the same node. The first frame of a stream gives its purpose, and the answer accepts or refuses it; the rest belongs
-// to the handler of that purpose. Calls share one lasting stream for each peer (calls.ts). A stream to this node itself
-// takes the same path, without a socket. In a sealed farm each pair of nodes has its own key, and a guard checks every
-// purpose and call.
+// the same node. The first frame of a stream gives its purpose and protocol, and the answer accepts or refuses it; the
+// rest belongs to the handler of that purpose. Calls share one lasting stream for each peer (calls.ts). A stream to this
+// node itself takes the same path, without a socket. In a sealed farm each pair of nodes has its own key, and a guard
+// checks every purpose and call.
 import { once } from 'node:events';
 import { createServer, isIP, type Server, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
@@ -23,6 +23,7 @@ import type { Log } from '../../base/log.ts';
 import { linkKey, type PairKeys } from '../key.ts';
 import type { ClusterMap } from '../map/nodes.ts';
 import { readOpening } from '../messages/envelope.ts';
+import { agentProtocol } from '../protocol.ts';
 import { encodeFailure, LinkCalls, type RequestHandler, unreachableError, waitForAccept } from './calls.ts';
 import { firstFrame } from './first-frame.ts';
 import { encodeFrame } from './frames.ts';
@@ -145,7 +146,7 @@ class TlsLink implements RunningLink {
   }
 
   async open(node: number, purpose: string, header: unknown): Promise<Duplex> {
-    const openingFrame = encodeFrame({ purpose, header });
+    const openingFrame = encodeFrame({ purpose, header, protocol: agentProtocol });
     if (this.phase === 'closed') throw new FarmError('link.down', 'the agent of this node is stopping');
     this.guardOf(node)?.checkOutgoing('stream', purpose);
     const stream = node === this.self ? this.connectLoopback() : await this.connect(node);
@@ -235,7 +236,12 @@ class TlsLink implements RunningLink {
   /** Passes the stream to the handler that its first frame names. */
   private async dispatch(from: number, stream: Duplex): Promise<void> {
     try {
-      const { purpose, header } = readOpening(await firstFrame(stream, this.timeoutMs));
+      const { purpose, header, protocol } = readOpening(await firstFrame(stream, this.timeoutMs));
+      if (from !== serverId && protocol !== agentProtocol) {
+        const message = `the agents of nodes ${from} and ${this.self} have different protocols`;
+        stream.end(encodeFailure(new FarmError('link.refused', message, 'farm status names the node to restart')));
+        return;
+      }
       const handler = this.handlers.get(purpose);
       const isPermitted = (from === serverId) === purpose.startsWith(serverPurposePrefix);
       if (handler === undefined || this.phase === 'closed' || !isPermitted) {

@@ -21,8 +21,12 @@ export function defineCall<LinkRequest, LinkReply>(
 /** Parses an empty acknowledgement. */
 export function readNothing(): void {}
 
-/** Parses a stream's first frame. `purpose` selects the handler, which receives `header`. */
-export const readOpening = objectParser(() => ({ purpose: textUpTo(64), header: anything }));
+/** Parses a stream's first frame. `purpose` selects the handler, which receives `header`. The server sends no `protocol`. */
+export const readOpening = objectParser(() => ({
+  purpose: textUpTo(64),
+  header: anything,
+  protocol: optional(integer),
+}));
 
 /** The reply echoes `number`. */
 export const readRequestFrame = objectParser(() => ({ number: integer, name: text, body: anything }));

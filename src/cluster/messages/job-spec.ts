@@ -74,11 +74,6 @@ const readFields = objectParser(() => ({
   life: optional(integer),
   /** The original id and checkpoint key, if the job was restored for another home node. */
   origin: optional(jobIdSchema),
-  /**
-   * The job was adopted from an ordinary process, which is now its deputy. Its streams use the framing of
-   * its own. Only agents before version 0.3.0 create such jobs, which survive an upgrade.
-   */
-  adopted: optional(flag),
   /** mosrun --portable: the job uses only baseline x86-64 instructions. */
   portable: optional(flag),
 }));

@@ -41,27 +41,18 @@
 Stay stay = {.reason_code = ""};
 static long sealed_user;
 
-// The terms have a file of their own, since agents and deputies up to 0.5.0 know only the request.
-static void take_terms(Request *request) {
-  FILE *file = fopen("terms", "re");
-  if (file == NULL || fscanf(file, "%u %u", &request->is_trial, &request->avoids_locks) != 2)
-    request->is_trial = request->avoids_locks = false;
-  if (file != NULL) fclose(file);
-  unlink("terms");
-}
-
 static bool take_request(Request *request) {
   FILE *file = fopen("request", "re");
   if (file == NULL) return false;
   unsigned wanted = 0;
-  int count = fscanf(file, "%d %15s %d %128s %ld %u %u", &request->attempt, request->address, &request->port,
-                     request->key, &request->away_ms, &wanted, &request->is_asked);
+  int count = fscanf(file, "%u %u %d %15s %d %128s %ld %u %u", &request->is_trial, &request->avoids_locks,
+                     &request->attempt, request->address, &request->port, request->key, &request->away_ms, &wanted,
+                     &request->is_asked);
   read_common_directories(file);
   fclose(file);
-  take_terms(request);
   unlink("request");
   request->protection = wanted;
-  return count == 7 && wanted <= PROTECTION_REQUIRED;
+  return count == 9 && wanted <= PROTECTION_REQUIRED;
 }
 
 static void receive_progress(const Message *message) {

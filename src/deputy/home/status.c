@@ -19,7 +19,7 @@ void report(const char *phase) {
   progress->cpu_ns = MAX(progress->cpu_ns, stay.cpu_ns);
   write_state("status",
               "{\"protocol\":%d,\"attempt\":%d,\"phase\":\"%s\",\"hasLeft\":%s,\"reason\":\"%s\",\"reasonCode\":\"%s\","
-              "\"isNodeLost\":%s,\"isFollowed\":%s,\"canDetach\":true,"
+              "\"isNodeLost\":%s,\"isFollowed\":%s,"
               "\"isProtected\":%s,\"needsConsent\":%s,\"isEnding\":%s,\"checkpoints\":%lu,"
               "\"cpuMs\":%lld,\"workMs\":%lld,\"lostMs\":%lld,\"overheadMs\":%lld,\"trips\":%lu,"
               "\"memory\":%lu,\"delegatedBytes\":%lu,\"homeCpuMs\":%lld,\"departureCpuMs\":%lld,\"frozenMs\":%lld}\n",

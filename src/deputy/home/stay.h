@@ -3,7 +3,7 @@
 #pragma once
 #include "../link.h"
 
-// The files `request` and `terms`, which the agent writes.
+// The file `request`, which the agent writes.
 typedef struct {
   char address[16], key[LINK_KEY_DIGITS + 1];
   int port, attempt;

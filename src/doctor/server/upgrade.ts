@@ -1,8 +1,8 @@
 // Names the steps of an upgrade that are left on this farm, for `farm doctor` (docs/server/upgrading.md).
 import { neighbourMac } from '../../base/network/neighbours.ts';
-import { shellWord } from '../../base/shell.ts';
 import { type Farm, macsOf, type Node } from '../../config/farm.ts';
 import { foldNames } from '../../config/host-range.ts';
+import { hasOutdatedAgent } from '../../nodes/machines/outdated-agents.ts';
 import { type FarmStatus, isReporting } from '../../nodes/machines/status.ts';
 import { type FarmOverlay, isOwnFile } from '../../overlays/farm-overlay.ts';
 import { plainPath } from '../../overlays/overlay-templates.ts';
@@ -52,7 +52,7 @@ export function upgradeFindings(farm: Farm, status: Status, facts: UpgradeFacts)
   // Nodes get their agents from the running server, and their images can wait.
   if (status.serving && status.version !== facts.version)
     return [...hiddenMacFindings(farm, status, facts), ...overrideFindings(facts), oldServerFinding(status, facts)];
-  return [...agentFindings(farm, status, facts), ...facts.oldImages.map(oldInitramfsFinding)];
+  return [...agentFindings(status, facts), ...facts.oldImages.map(oldInitramfsFinding)];
 }
 
 function oldServerFinding({ version: running = 'older' }: Status, { version, isService }: UpgradeFacts): Finding {
@@ -101,21 +101,13 @@ function hiddenMacFindings(farm: Farm, status: Status, facts: UpgradeFacts): rea
   ];
 }
 
-/** Old agents work beside new ones, and each boot renews one, so this is no warning. */
-function agentFindings(farm: Farm, status: Status, { version }: UpgradeFacts): readonly Finding[] {
-  const outdated = status.nodes.filter((node) => isReporting(node) && (node.agent?.version ?? version) !== version);
-  if (outdated.length === 0) return [];
-  const names = outdated.map(({ name }) => name);
-  const inRam = new Set(farm.nodes.filter(({ profile }) => profile.root === 'ram').map(({ name }) => name));
-  const onNfs = names.filter((name) => !inRam.has(name));
-  const hint =
-    onNfs.length === 0
-      ? undefined
-      : 'if you want the new agent before that, wait until the server has run for a minute, and run: ' +
-        `farm ssh ${shellWord(foldNames(onNfs))} -- systemctl restart farm-agent`;
-  return [
-    { check, state: 'ok', message: `${foldNames(names)}: the agent changes to ${version} at the next boot`, hint },
-  ];
+/** An agent with the right protocol works on, and each boot renews one, so this is no warning. The server names the others. */
+function agentFindings({ nodes }: Status, { version }: UpgradeFacts): readonly Finding[] {
+  const names = nodes
+    .filter((node) => isReporting(node) && !hasOutdatedAgent(node) && (node.agent?.version ?? version) !== version)
+    .map(({ name }) => name);
+  if (names.length === 0) return [];
+  return [{ check, state: 'ok', message: `${foldNames(names)}: the agent changes to ${version} at the next boot` }];
 }
 
 function oldInitramfsFinding(image: string): Finding {

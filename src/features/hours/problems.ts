@@ -6,9 +6,7 @@ export const hoursCheck = 'opening hours';
 
 /** `error` tells why farm could not even give the order. */
 export type Trouble =
-  | { readonly kind: 'asleep'; readonly error: string | undefined }
-  | { readonly kind: 'awake'; readonly error: string }
-  | { readonly kind: 'old-agent' };
+  { readonly kind: 'asleep'; readonly error: string | undefined } | { readonly kind: 'awake'; readonly error: string };
 
 /** Returns one problem for all nodes with the same trouble. */
 export function hoursProblems(troubles: ReadonlyMap<string, Trouble>): readonly StatusProblem[] {
@@ -41,11 +39,6 @@ function describe(trouble: Trouble, names: string): { readonly message: string; 
       return {
         message: `cannot be switched off after hours: ${trouble.error}`,
         hint: `farm tries again every minute; to try now, run: farm power off '${names}' --if-idle`,
-      };
-    case 'old-agent':
-      return {
-        message: 'stays on after hours, because its agent is too old to tell whether it is idle',
-        hint: `when nobody uses it, run: farm power restart '${names}'`,
       };
   }
 }

@@ -7,7 +7,6 @@ import { foldNames } from '../../config/host-range.ts';
 import { observeNode } from '../../nodes/jobs/observed-node.ts';
 import { powerIfIdle } from '../../nodes/jobs/power-if-idle.ts';
 import type { NodeStatus } from '../../nodes/machines/status-response.ts';
-import { usesOf } from '../../nodes/machines/use.ts';
 import { runPowerCommand } from '../../power/power.ts';
 import type { ServerContext } from '../../server/feature-server.ts';
 import type { Trouble } from './problems.ts';
@@ -111,7 +110,6 @@ export class Timekeeper {
     if (hasFailedToWake(memory, situation.now) || (memory.waking !== undefined && error !== undefined))
       return { kind: 'asleep', error };
     if (!maySwitchOff(situation)) return undefined;
-    if (usesOf(situation.status).includes('old-agent')) return { kind: 'old-agent' };
     return memory.idleSince !== undefined && memory.toldOffAt !== undefined && error !== undefined
       ? { kind: 'awake', error }
       : undefined;

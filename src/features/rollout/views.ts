@@ -2,7 +2,7 @@
 import type { BootAction } from '../../boot/plan.ts';
 import type { TrialOutcome } from '../../nodes/images/boot-versions.ts';
 import type { NodeStatus } from '../../nodes/machines/status-response.ts';
-import { describeUses, usesOf } from '../../nodes/machines/use.ts';
+import { usesOf } from '../../nodes/machines/use.ts';
 import type { NodeView, Situation } from './rollout.ts';
 
 /** A roll-out waits this long for a node that has begun to boot. A stuck boot must not hold it up for ever. */
@@ -33,7 +33,7 @@ export function viewOf({ status, profile, action, trial }: NodeFacts, times: Tim
     uptime: agent?.uptime ?? 0,
     failedUnits: agent?.failedUnits ?? [],
     uses,
-    exemption: exemptionOf(status, presence, action, uses),
+    exemption: exemptionOf(status, presence, action),
     queue,
     trial,
   };
@@ -62,12 +62,10 @@ function exemptionOf(
   { stage, agent }: NodeStatus,
   presence: NodeView['presence'],
   action: BootAction,
-  uses: readonly string[],
 ): string | undefined {
   // A restart would start the node's own system, or even reinstall it.
   if (action !== 'default') return `its boot action is ${action}`;
   if (stage === 'up' && presence === 'off') return 'it has no agent';
   if (presence !== 'up') return undefined;
-  if (uses.includes('old-agent')) return describeUses(['old-agent']);
   return agent?.image === undefined ? 'it does not report which version it runs' : undefined;
 }

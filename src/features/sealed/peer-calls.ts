@@ -1,13 +1,12 @@
 // Answers what the agent of a sealed node asks about other nodes: their keys, which are trusted, and who is logged in.
 import type { HttpResponse } from '../../boot/http/responses.ts';
 import type { HttpRequest } from '../../boot/http/server.ts';
-import { type LoginsReply, obeysTrustParameter } from '../../cluster/messages/server/peers.ts';
+import type { LoginsReply } from '../../cluster/messages/server/peers.ts';
 import type { Node } from '../../config/farm.ts';
 import type { LiveFarm } from '../../overlays/live.ts';
 import { lastPrivilegedPort } from '../../protocols/rpc/program.ts';
 import { loginsOf, pairKeysOf } from './peers.ts';
 import type { Seal } from './seal.ts';
-import { hasUntrustedPeers } from './trusted-nodes.ts';
 
 interface PeerCallParts {
   readonly live: Pick<LiveFarm, 'key' | 'published'>;
@@ -17,10 +16,6 @@ interface PeerCallParts {
 const refusal: HttpResponse = { kind: 'error', status: 403, message: 'only root on a sealed node may ask this' };
 
 const isFromRoot = ({ port }: HttpRequest): boolean => port !== undefined && port <= lastPrivilegedPort;
-
-/** Agents of all versions use POST. */
-const isFromOldAgent = ({ method, query }: HttpRequest): boolean =>
-  method === 'POST' && !query.has(obeysTrustParameter);
 
 export function onPairKeys({ live, seal }: PeerCallParts, request: HttpRequest, node: Node): HttpResponse {
   if (seal === undefined || !isFromRoot(request)) return refusal;
@@ -34,13 +29,10 @@ export function onPairKeys({ live, seal }: PeerCallParts, request: HttpRequest, 
   return { kind: 'json', value: pairKeysOf(live.key, own, boots, trustedNodes, request.query.get('known') ?? '') };
 }
 
-export function onLogins({ live, seal }: PeerCallParts, request: HttpRequest, caller: Node): HttpResponse {
+export function onLogins({ live, seal }: PeerCallParts, request: HttpRequest): HttpResponse {
   if (seal === undefined || !isFromRoot(request)) return refusal;
   const { farm } = live.published;
   const id = Number(request.query.get('id'));
-  // An agent asks for its own node's logins only before a process leaves, and keeps the process at home if that fails.
-  if (id === caller.id && isFromOldAgent(request) && hasUntrustedPeers(farm, id))
-    return { kind: 'error', status: 409, message: 'this agent does not know trusted_nodes; restart it' };
   const node = farm.nodes.find((each) => each.id === id);
   const own = node === undefined ? [] : loginsOf(farm, seal.loginsOf(node.name));
   const others = node === undefined ? [] : seal.directoryLoginsOf(node.name);

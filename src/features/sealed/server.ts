@@ -47,7 +47,7 @@ function open(context: ServerContext): FeatureService {
       ['/password/login', (request, node) => onLogIn(parts(), request, node.name)],
       ['/password/logout', (request, node) => onLogOut(parts(), request, node.name)],
       [pairKeysPath, (request, node) => onPairKeys(parts(), request, node)],
-      [loginsPath, (request, node) => onLogins(parts(), request, node)],
+      [loginsPath, (request) => onLogins(parts(), request)],
     ]),
     async route(request, next) {
       const { path, client, isTunneled } = request;

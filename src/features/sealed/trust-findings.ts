@@ -4,11 +4,8 @@ import { foldNames } from '../../config/host-range.ts';
 import type { Finding } from '../../doctor/finding.ts';
 import type { NodeStatus } from '../../nodes/machines/status-response.ts';
 import { isSealed } from './trust.ts';
-import { hasUntrustedPeers } from './trusted-nodes.ts';
 
 const check = 'sealed';
-/** The versions of the agent that do not know `trusted_nodes`. */
-const oldVersions = /^0\.[0-4]\./;
 
 export function trustFindings(farm: Farm, statuses: readonly NodeStatus[]): readonly Finding[] {
   const { trustedNodes } = farm;
@@ -45,11 +42,6 @@ export function trustFindings(farm: Farm, statuses: readonly NodeStatus[]): read
       statuses.filter(({ id, seal }) => ids.has(id) && seal?.attested === false),
       "the node is trusted but not attested, so a laptop in its place would get users' programs",
       'enroll it with a TPM, or take it out of `trusted_nodes`',
-    ),
-    ...warningAbout(
-      statuses.filter(({ id, agent }) => oldVersions.test(agent?.version ?? '') && hasUntrustedPeers(farm, id)),
-      'the agent does not know `trusted_nodes`, so no program leaves the node, and none is called back from an untrusted one',
-      'farm ssh NODE -- systemctl restart farm-agent; with `root: ram`, reboot the node',
     ),
   ];
 }

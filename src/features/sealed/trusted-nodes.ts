@@ -35,8 +35,3 @@ export function resolveTrustedNodes(
     return { nodes: [], issues: [{ path: ['trusted_nodes'], message: `${error.message}; ${hint}` }] };
   }
 }
-
-/** Returns true if the node `home` could send a process to a node that is not trusted. */
-export function hasUntrustedPeers({ nodes, trustedNodes }: Farm, home: number): boolean {
-  return trustedNodes !== 'all' && new Set([home, ...trustedNodes]).size < nodes.length;
-}

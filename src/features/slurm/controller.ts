@@ -267,10 +267,7 @@ class Controller {
       }
       // A user may have logged in since Slurm's request.
       const idle = seen.filter((node) => named.includes(node.name) && isReporting(node) && !mustStayOn(node));
-      for (const ifIdle of [true, false]) {
-        const nodes = idle.filter(({ agent }) => (agent?.uses !== undefined) === ifIdle).map(({ name }) => name);
-        await this.switch({ order, nodes, ifIdle });
-      }
+      await this.switch({ order, nodes: idle.map(({ name }) => name) });
     }
   }
 

@@ -15,17 +15,12 @@ import { readFiles } from './sync-files.ts';
 export interface BatchPowerRequest {
   readonly order: 'on' | 'off';
   readonly nodes: readonly string[];
-  /** True if the nodes' agents are to check once more that they are idle. Older ones cannot. */
-  readonly ifIdle?: boolean;
 }
 
-/**
- * Returns true if the node is reserved, within its opening hours, or in use in a way that Slurm cannot see. An older
- * agent's node may sleep if its report shows no use, because nothing else would ever switch it off.
- */
+/** Returns true if the node is reserved, within its opening hours, or in use in a way that Slurm cannot see. */
 export function mustStayOn(status: NodeStatus): boolean {
   if (status.reserved !== undefined) return true;
-  const isUsed = usesOf(status).some((use) => use !== 'batch-job' && use !== 'old-agent');
+  const isUsed = usesOf(status).some((use) => use !== 'batch-job');
   return isReporting(status) && (isUsed || status.keptOn === true);
 }
 

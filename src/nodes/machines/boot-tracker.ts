@@ -13,6 +13,7 @@ import { formatCommonFeatures } from '../../cluster/cpu-features.ts';
 import { commandKey } from '../../cluster/key.ts';
 import { decodeResults } from '../../cluster/messages/server/ctl-commands.ts';
 import { type AgentReport, readReport, slowLinkWarning } from '../../cluster/messages/server/report.ts';
+import { agentProtocol } from '../../cluster/protocol.ts';
 import type { Node } from '../../config/farm.ts';
 import { trustOf } from '../../config/trust.ts';
 import type { LiveFarm } from '../../overlays/live.ts';
@@ -299,14 +300,16 @@ export class BootTracker {
     const tookJobs = this.reports.get(node.name)?.takesJobs === true;
     this.reports.set(node.name, report);
     const trust = trustOf(this.live.published.farm);
-    const seen = report.seen.filter(({ id }) => trust.believes(node.id, id));
+    // An agent with another protocol takes the nodes that have been restarted for down.
+    const isOutdated = report.protocol !== agentProtocol;
+    const seen = report.seen.filter(({ id }) => (isOutdated ? id === node.id : trust.believes(node.id, id)));
     this.cluster.take(seen, this.clock.now());
     // A slow machine's first report may already say `up`.
     if (before === 'root') this.reached(address, 'agent', systemText(report));
     this.reached(address, report.stage, systemText(report));
     if (before !== report.stage)
       this.log('info', 'node.stage', { node: node.name, stage: report.stage, detail: report.system });
-    if (report.takesJobs === true && !tookJobs) this.log('info', 'node.takes-jobs', { node: node.name });
+    if (report.takesJobs && !tookJobs) this.log('info', 'node.takes-jobs', { node: node.name });
     const commands = this.orders.body(node.id, report.incarnation, this.commandKeyOf(node));
     return { kind: 'text', text: commands ?? `noted\n${this.commonFor(report)}` };
   }
@@ -318,7 +321,7 @@ export class BootTracker {
   /** Returns the reply line with the CPU features common to all job nodes; empty if the agent reported none. */
   private commonFor({ name, instructions, takesJobs }: AgentReport): string {
     if (instructions === undefined) return '';
-    if (takesJobs === true) this.instructions.take(name, instructions);
+    if (takesJobs) this.instructions.take(name, instructions);
     return formatCommonFeatures(this.instructions.common((node) => this.live.published.byName.has(node)));
   }
 
@@ -379,7 +382,7 @@ export class BootTracker {
 
 /** Formats an agent's system state: `degraded, agent 0.1.0, failed: home.mount`. */
 function systemText(report: AgentReport): string {
-  const { system, version, failedUnits = [] } = report;
+  const { system, version, failedUnits } = report;
   const slow = slowLinkWarning(report);
   const names = failedUnits
     .slice(0, maxUnitsShown)

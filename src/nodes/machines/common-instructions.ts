@@ -25,19 +25,14 @@ export class CommonInstructions {
     const common = first.filter((feature) => others.every((features) => features.includes(feature)));
     if ([first, ...others].some((features) => features.length > common.length)) return withoutNeedlessXsave(common);
     // This hides nothing from glibc, but marks the programs that need none of the features in which the CPUs differ.
-    return kinds.filter(isComplete).length > 1 ? common : 'all';
+    return kinds.length > 1 ? common : 'all';
   }
 
   kinds(isNode: IsNode): readonly CpuKind[] {
     return [...this.nodesByFlags]
       .map(([kind, nodes]) => ({ flags: kind.split(' '), nodes: [...nodes].filter(isNode) }))
-      .filter(({ flags, nodes }) => isComplete(flags) && nodes.length > 0);
+      .filter(({ nodes }) => nodes.length > 0);
   }
-}
-
-/** Every x86-64 CPU has this flag, but older agents report only those that glibc dispatches on. */
-function isComplete(flags: readonly string[]): boolean {
-  return flags.includes('sse2');
 }
 
 function hasAny(nodes: ReadonlySet<string>, isNode: IsNode): boolean {

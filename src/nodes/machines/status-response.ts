@@ -26,6 +26,8 @@ const readAgent = objectParser(() => ({
   uptime: nonNegative,
   system: text,
   version: text,
+  /** Agents work together only if these numbers are equal. */
+  protocol: optional(integer),
   /** The version of the image that the node runs. */
   image: optional(text),
   counts: object({ unknown: integer, alive: integer, suspect: integer, dead: integer, left: integer }),
@@ -35,7 +37,7 @@ const readAgent = objectParser(() => ({
   hardware: optional(readHardware.schema),
   /** Number of logged-in users. */
   loggedIn: optional(integer),
-  /** Read this with `usesOf`, which also answers for older agents. */
+  /** Read this with `usesOf`, which also answers for a node that does not report. */
   uses: optional(anyList(text)),
   failedUnits: optional(anyList(text)),
   missingMounts: optional(anyList(text)),

@@ -155,11 +155,12 @@ function summary(report: AgentReport | undefined): AgentSummary | undefined {
     version,
     counts,
     hardware,
+    protocol: report.protocol,
     image: report.image,
     missingMounts: report.missingMounts,
     lackingDevices: report.lackingDevices,
     lacksCriu: report.lacksCriu,
-    loggedIn: people?.length,
+    loggedIn: people.length,
     uses: report.uses,
   };
 }

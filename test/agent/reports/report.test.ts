@@ -7,6 +7,7 @@ import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { backOff, Reporter } from '../../../src/agent/reports/report.ts';
 import type { AgentReport } from '../../../src/cluster/messages/server/report.ts';
+import { idleReport } from '../../cluster/reports.ts';
 
 describe('the backoff after failure', () => {
   test.each([
@@ -38,21 +39,7 @@ describe('the backoff after failure', () => {
 });
 
 describe('a reporter', () => {
-  const report: AgentReport = {
-    name: 'n1',
-    id: 1,
-    incarnation: 1,
-    stage: 'agent',
-    system: 'starting',
-    uptime: 1,
-    load: 0,
-    cpus: 1,
-    memory: { total: 1, available: 1 },
-    counts: { unknown: 0, alive: 0, suspect: 0, dead: 0, left: 0 },
-    members: [],
-    seen: [],
-    version: '0.1.0',
-  };
+  const report: AgentReport = { ...idleReport, stage: 'agent', system: 'starting' };
 
   test('logs the first failure and the recovery', async () => {
     const events: string[] = [];

@@ -154,7 +154,7 @@ function hostRequest(home: number, uid: number): object {
   const job = { id: `${home}-2-3`, home, cpu: 1, memory: 0, traffic: { node: home, ratio: 0 } };
   const source = { id: home, cpus: 1, speed: 1, wanted: 1, memory: { total: 1, usable: 1 } };
   return {
-    protocol: 1,
+    avoidedCpus: [],
     homeFeatures: [],
     neededFeatures: [],
     key: '0'.repeat(128),

@@ -61,13 +61,6 @@ describe('mosrun', () => {
     );
   });
 
-  test('as built, ends with the bytes that a running mosrun of 0.2.0 has yet to read', () => {
-    const built = fileURLToPath(new URL('../../../dist/agent/mosrun', import.meta.url));
-    expect(spawnSync('sh', ['-n', built]).status).toBe(0);
-    const rest = readFileSync(built, 'latin1').slice(8192);
-    expect(spawnSync('sh', ['-c', `status=7; case 0 in 129) trap - HUP IN${rest}`]).status).toBe(7);
-  });
-
   test('ignores the stale file of an exited agent', () => {
     const file = join(place, 'no-jobs');
     writeFileSync(file, readFileSync(file, 'utf8').replace(/^(\d+) \d+/, '$1 1'));

@@ -3,17 +3,26 @@ import { randomBytes } from 'node:crypto';
 import { connect } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
-import type { TLSSocket } from 'node:tls';
+import { connect as connectTls, type TLSSocket } from 'node:tls';
 import * as fc from 'fast-check';
-import { afterEach, describe, expect, test, vi } from 'vitest';
+import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { type Ipv4, ipv4 } from '../../../src/base/addresses.ts';
 import { duplexPair } from '../../../src/base/duplex-pair.ts';
 import { FarmError, WireError } from '../../../src/base/errors.ts';
+import { linkKey } from '../../../src/cluster/key.ts';
+import { waitForAccept } from '../../../src/cluster/link/calls.ts';
 import { decodeFrame, encodeFrame, frameReader, maxFrameBytes } from '../../../src/cluster/link/frames.ts';
 import { formatIdentity, keyName, parseIdentity, pskForCaller } from '../../../src/cluster/link/identity.ts';
 import { LinkRpcClient } from '../../../src/cluster/link/rpc-client.ts';
 import { isChachaFaster } from '../../../src/cluster/link/suites.ts';
-import { type LinkOptions, type RunningLink, startLink } from '../../../src/cluster/link/tls-link.ts';
+import {
+  baseTlsOptions,
+  type LinkOptions,
+  type RunningLink,
+  refuseCertificate,
+  startLink,
+} from '../../../src/cluster/link/tls-link.ts';
+import { agentProtocol } from '../../../src/cluster/protocol.ts';
 
 const keyA = Buffer.from('a'.repeat(64));
 const keyB = Buffer.from('b'.repeat(64));
@@ -63,6 +72,21 @@ function closed(stream: Duplex): Promise<void> {
 }
 
 describe('a stream', () => {
+  test.each([undefined, agentProtocol + 1])('is refused to an agent with the protocol %s', async (protocol) => {
+    echo(await start(2));
+    const credentials = { psk: linkKey(keyA), identity: formatIdentity({ from: 1, to: 2, key: keyName(keyA) }) };
+    const tcp = { host: '127.0.77.2', port, localAddress: '127.0.77.1' };
+    const socket = connectTls({
+      ...baseTlsOptions,
+      ...tcp,
+      pskCallback: () => credentials,
+      checkServerIdentity: refuseCertificate,
+    });
+    onTestFinished(() => void socket.destroy());
+    socket.write(encodeFrame({ purpose: 'echo', header: {}, protocol }));
+    await expect(waitForAccept(socket, 2, 10_000)).rejects.toThrow('have different protocols');
+  });
+
   test.each([
     [false, false, 'TLS_AES_128_GCM_SHA256'],
     [true, false, 'TLS_CHACHA20_POLY1305_SHA256'],

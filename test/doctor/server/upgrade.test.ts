@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { parseMac } from '../../../src/base/addresses.ts';
 import { builtinOverlays } from '../../../src/cli/package.ts';
+import { agentProtocol } from '../../../src/cluster/protocol.ts';
 import { parseFarm } from '../../../src/config/config.ts';
 import { gatherUpgradeFacts, type UpgradeFacts, upgradeFindings } from '../../../src/doctor/server/upgrade.ts';
 import type { NodeStatus } from '../../../src/nodes/machines/status-response.ts';
@@ -18,7 +19,7 @@ nodes:
 `;
 
 const node = (name: string, version: string, stage: NodeStatus['stage'] = 'up') =>
-  ({ name, stage, agent: { version } }) as NodeStatus;
+  ({ name, stage, agent: { version, protocol: agentProtocol } }) as NodeStatus;
 const oldNodes = [node('n1', '0.5.0'), node('n2', '0.5.0')];
 
 interface Situation extends Partial<UpgradeFacts> {
@@ -85,14 +86,12 @@ it.each([
   expect(warnings.map(({ message }) => message.split(':')[0])).toEqual(names);
 });
 
-it('old agents and images are no warning, and only a root on the server can get its agent without a boot', () => {
+it('old agents and images are no warning', () => {
   expect(findings({ server: '0.6.0', oldImages: ['debian-13'] })).toMatchObject([
     {
       state: 'ok',
       message: 'n[1-2]: the agent changes to 0.6.0 at the next boot',
-      hint: expect.stringMatching(/farm ssh n1 -- systemctl restart farm-agent$/),
     },
     { state: 'ok', message: expect.stringContaining('debian-13') },
   ]);
-  expect(findings({ server: '0.6.0', nodes: oldNodes.slice(1) })).toMatchObject([{ hint: undefined }]);
 });

@@ -15,6 +15,7 @@ import { server } from '../../../src/features/fallback/server.ts';
 import type { ImageManifest } from '../../../src/image/manifest.ts';
 import { keyOfNode } from '../../../src/overlays/values.ts';
 import { Wiring, type WiringOptions } from '../../../src/server/wiring.ts';
+import { idleReport } from '../../cluster/reports.ts';
 import { makeImage } from '../../support/made-image.ts';
 import { openUnlessStated } from '../../support/open-farm.ts';
 import { temporaryDirectory } from '../../vfs/fixtures.ts';
@@ -172,24 +173,7 @@ export class Boot {
 
   async report(fields: Partial<AgentReport> = {}, isSigned = true): Promise<void> {
     const { live, bootTracker } = this.farm.wiring.state;
-    const report = {
-      name: 'n1',
-      id: 1,
-      incarnation: 9,
-      stage: 'up',
-      system: 'running',
-      version: '0.6.0',
-      image: this.version,
-      uptime: this.uptime,
-      load: 0,
-      cpus: 1,
-      memory: { total: 2, available: 1 },
-      counts: { unknown: 0, alive: 1, suspect: 0, dead: 0, left: 0 },
-      members: [],
-      seen: [],
-      uses: [],
-      ...fields,
-    };
+    const report = { ...idleReport, incarnation: 9, image: this.version, uptime: this.uptime, ...fields };
     const body = Buffer.from(JSON.stringify(report));
     const nonce = bootTracker.sessions.nonce(this.node);
     const signature = signReport(keyOfNode(live.key, live.published.farm, this.node), nonce, body);

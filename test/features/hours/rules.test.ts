@@ -101,7 +101,6 @@ it.each(['person', 'left-running', 'batch-job', 'job', 'unknown', 'of-a-newer-ag
 
 it.each<[string, Partial<Room>]>([
   ['always_on', { alwaysOn: true }],
-  ['an older agent', { uses: undefined }],
   ["Slurm's sleep_after", { extra: { sleepsByQueue: true } }],
   ['a roll-out', { extra: { reserved: { since: 0, reason: 'restarting' } } }],
 ])('with %s, a PC is woken, but not switched off', (_, changes) => {

@@ -36,7 +36,6 @@ function view(status: Partial<NodeStatus>, facts: Partial<NodeFacts> = {}, servi
 
 describe('a node', () => {
   const { agent: _, ...bare } = { agent, name: 'n1', id: 1, address: '10.11.0.11', stage: 'up' } as const;
-  const { uses: __, ...oldAgent } = agent;
 
   it.each<[string, NodeView, NodeView['presence']]>([
     ['that reports', view({}), 'up'],
@@ -55,7 +54,6 @@ describe('a node', () => {
     ['its boot action is local', view({}, { action: 'local' })],
     ['its boot action is reinstall', view({}, { action: 'reinstall' })],
     ['it has no agent', view({}, { status: bare })],
-    ['its agent is too old to tell whether it is idle', view({ agent: oldAgent })],
   ])('has the exemption: %s', (expected, { exemption }) => expect(exemption).toBe(expected));
 });
 

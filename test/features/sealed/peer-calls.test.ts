@@ -26,6 +26,7 @@ import { LiveFarm } from '../../../src/overlays/live.ts';
 import { nodesKey } from '../../../src/overlays/values.ts';
 import type { ServerContext } from '../../../src/server/feature-server.ts';
 import { farmRoutes, type RouteParts } from '../../../src/server/routes.ts';
+import { idleReport } from '../../cluster/reports.ts';
 
 const config = {
   name: 'lab',
@@ -119,18 +120,6 @@ it.each([
   expect(await json(1, '/agent/pair-keys')).toEqual({ stamp: expect.any(String), keys: expect.any(Array), ...told });
 });
 
-it.each([
-  [undefined, 'error'],
-  ['n[1-2]', 'error'],
-  ['n[2-3]', 'json'],
-  ['all', 'json'],
-])('with trusted_nodes: %s, an agent of 0.4.0 that is about to send a process gets: %s', async (trusted, kind) => {
-  const { call } = await start(true, trusted);
-  expect(await call(1, '/agent/logins?id=1')).toMatchObject({ kind });
-  // It still takes guests and serves /mfs.
-  expect(await call(1, '/agent/logins?id=2')).toMatchObject({ kind: 'json' });
-});
-
 it.each(['/agent/pair-keys', '/agent/logins?id=2'])('%s answers only root, through a tunnel', async (path) => {
   const { call } = await start();
   for (const more of [{ port: 1024 }, { port: undefined }, { isTunneled: false }])
@@ -142,18 +131,8 @@ describe('/etc/farm/key', () => {
   const facts = { flags: noFlags, guests: 0, version: '0.3.0', speed: 1, cpus: 1 };
   const body = Buffer.from(
     JSON.stringify({
-      name: 'n1',
-      id: 1,
+      ...idleReport,
       incarnation: 9,
-      stage: 'up',
-      system: 'running',
-      version: '0.3.0',
-      uptime: 1,
-      load: 0,
-      cpus: 1,
-      memory: { total: 2, available: 1 },
-      counts: { unknown: 0, alive: 0, suspect: 0, dead: 1, left: 0 },
-      members: [],
       seen: [1, 2].map((id) => ({ id, state: id === 1 ? 'alive' : 'dead', age: 0, facts })),
     }),
   );

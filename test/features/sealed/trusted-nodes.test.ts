@@ -63,9 +63,4 @@ describe('farm doctor', () => {
     expect(said('n2', { seal: { attested: false } })).toContain('warn: n2: the node is trusted but not attested');
     expect(said('n3', { seal: { attested: false } })).not.toContain('warn');
   });
-
-  it('names the agents that are too old for the key', () => {
-    expect(said('n3', { agent: { version: '0.4.0' } })).toContain('warn: n2: the agent does not know');
-    for (const version of ['0.5.0', '0.10.0']) expect(said('n3', { agent: { version } })).not.toContain('warn');
-  });
 });

@@ -97,7 +97,8 @@ it("a node stays on for a left program and within its opening hours, but not for
 });
 
 it('a node with a logged-in user is kept awake', () => {
-  expect([up(), up({ loggedIn: 1 }), { ...up({ loggedIn: 1 }), stage: 'leaving' } as const].map(mustStayOn)).toEqual([
+  const used = up({ uses: ['person'] });
+  expect([up({ uses: [] }), used, { ...used, stage: 'leaving' } as const].map(mustStayOn)).toEqual([
     false,
     true,
     false,

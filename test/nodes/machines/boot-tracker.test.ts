@@ -2,13 +2,16 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { silentLog } from '../../../src/base/log.ts';
 import type { HttpRequest } from '../../../src/boot/http/server.ts';
+import { agentProtocol } from '../../../src/cluster/protocol.ts';
 import { initFarm } from '../../../src/config/edit/init-farm.ts';
 import { BootTracker } from '../../../src/nodes/machines/boot-tracker.ts';
+import { outdatedAgentProblems } from '../../../src/nodes/machines/outdated-agents.ts';
 import { readStatus } from '../../../src/nodes/machines/status-response.ts';
 import { LiveFarm } from '../../../src/overlays/live.ts';
+import { idleReport } from '../../cluster/reports.ts';
 
 const top = mkdtempSync(join(tmpdir(), 'farm-boot-events-'));
 let live: LiveFarm;
@@ -36,7 +39,6 @@ afterAll(async () => {
 const long = `${'x'.repeat(240)}.service`;
 
 it.each<[string, object, string]>([
-  ['of an older image, which tells no units', { system: 'degraded' }, 'degraded, agent 0.1.0'],
   ['without failed units', { system: 'running', failedUnits: [] }, 'running, agent 0.1.0'],
   ['with one', { system: 'degraded', failedUnits: ['home.mount'] }, 'degraded, agent 0.1.0, failed: home.mount'],
   [
@@ -57,26 +59,30 @@ it.each<[string, object, string]>([
     `degraded, agent 0.1.0, failed: ${'x'.repeat(50)}...`,
   ],
 ])('an agent %s', (_what, told, detail) => {
-  const counts = { unknown: 0, alive: 0, suspect: 0, dead: 0, left: 0 };
-  const memory = { total: 2, available: 1 };
-  const report = {
-    name: 'n1',
-    id: 1,
-    incarnation: 1,
-    stage: 'up',
-    uptime: 1,
-    load: 0,
-    cpus: 1,
-    memory,
-    counts,
-    members: [],
-    seen: [],
-    version: '0.1.0',
-    ...told,
-  };
-  const request = { body: Buffer.from(JSON.stringify(report)) } as unknown as HttpRequest;
+  const request = { body: Buffer.from(JSON.stringify({ ...idleReport, ...told })) } as unknown as HttpRequest;
   expect(bootTracker.takeReport(request, live.published.byName.get('n1')!)).toEqual({ kind: 'text', text: 'noted\n' });
   const { nodes } = readStatus(JSON.parse(JSON.stringify(bootTracker.status())));
   expect(nodes).toMatchObject([{ stage: 'up', detail, agent: told }]);
-  expect('failedUnits' in (nodes[0]?.agent ?? {})).toBe('failedUnits' in told);
+});
+
+describe('agents with another protocol', () => {
+  const { protocol: _, ...unnumbered } = idleReport;
+  const statusAfter = (report: object) => {
+    const request = { body: Buffer.from(JSON.stringify(report)) } as unknown as HttpRequest;
+    bootTracker.takeReport(request, live.published.byName.get('n1')!);
+    return bootTracker.status();
+  };
+
+  it.each([unnumbered, { ...idleReport, protocol: agentProtocol + 1 }])('are up, and named for a restart', (report) => {
+    const { nodes } = statusAfter(report);
+    expect(nodes).toMatchObject([{ stage: 'up' }]);
+    expect(outdatedAgentProblems(nodes)).toMatchObject([
+      { reason: expect.stringMatching(/^n1: must be restarted/), hint: 'run: farm power restart n1 --when-idle' },
+    ]);
+  });
+
+  it('are not named once they shut down, or have been replaced', () => {
+    for (const report of [{ ...unnumbered, stage: 'leaving' }, idleReport])
+      expect(outdatedAgentProblems(statusAfter(report).nodes)).toEqual([]);
+  });
 });

@@ -23,9 +23,9 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { errorMessage, FarmError } from '../../../base/errors.ts';
 import { removeTree } from '../../../base/files/remove-tree.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
+import { agentProtocol } from '../../../cluster/protocol.ts';
 import type { JobOffer } from '../../balancing-rules/job-admission.ts';
 import type { MoveReason } from '../../balancing-rules/situation.ts';
-import { deputyProtocol } from '../../messages/adoption.ts';
 import type { MigrationBlocker } from '../../messages/jobs.ts';
 import { jobIdOf } from '../mosrun/job-ids.ts';
 import type { ThisNode } from '../node/this-node.ts';
@@ -137,7 +137,6 @@ export class AdoptedProcess {
       if (await hasNomigVariable(process.pid)) this.descendsFromNomig = true;
       return await options.programs.of(process, options.jobs.of(process.pid)?.portable === true);
     });
-    if (this.record.attempt > 0 && this.record.owner === undefined) this.recordOwner();
     // The previous agent may have been killed before it announced its request.
     if (!this.isHome && this.isRequestWaiting()) signalProcess(this.record.deputy, 'SIGURG');
   }
@@ -332,11 +331,6 @@ export class AdoptedProcess {
     }
   }
 
-  /** Returns true if its deputy can stop tracing it for a checkpoint. */
-  canDetach(): boolean {
-    return this.readStatus()?.canDetach === true;
-  }
-
   /** Deletes its files. */
   forget(): void {
     // biome-ignore lint/plugin/recursiveDeletion: the agent has made it in the node's /run
@@ -438,8 +432,8 @@ export class AdoptedProcess {
     const job = this.options.jobs.of(pid);
     const [blocker] = this.blockersOf(process);
     if (blocker !== undefined) throw new FarmError('process.immovable', blocker.message, blocker.remedy);
-    // A deputy of another version would take the request, but speaks another protocol.
-    if (isRunning(this.record.deputy) && (this.readStatus()?.protocol ?? 0) !== deputyProtocol)
+    // A deputy that has followed the process since before an upgrade would take the request.
+    if (isRunning(this.record.deputy) && this.readStatus()?.protocol !== agentProtocol)
       throw new FarmError(
         'process.immovable',
         'it is still controlled by a helper process of another version of farm',

@@ -9,6 +9,7 @@ import type { JobId } from '../../../cluster/job-id.ts';
 import { serveCall } from '../../../cluster/link/link.ts';
 import type { JobListed } from '../../../cluster/messages/server/jobs.ts';
 import { mosrunNames } from '../../../cluster/mosrun-names.ts';
+import { agentProtocol } from '../../../cluster/protocol.ts';
 import type { SentProcess } from '../../balancing-rules/expected-loads.ts';
 import type { Job } from '../../balancing-rules/job.ts';
 import type { JobOffer } from '../../balancing-rules/job-admission.ts';
@@ -129,7 +130,7 @@ export class Adoptions {
     for (const [pid, one] of this.known) {
       const hasEnded = !isRunning(one.record);
       one.refresh();
-      this.recallWithoutConsent(one);
+      this.recallIfBarred(one);
       this.recallIfLosing(one);
       void one.checkCpuLimit();
       if (!hasEnded || !one.isHome || one.goingTo !== undefined) continue;
@@ -352,7 +353,7 @@ export class Adoptions {
   }
 
   /** Answers the host's request to move a guest. One that must leave there, but may not go to `to`, comes home. */
-  private async moveOn(one: AdoptedProcess, { to, reason, waits = 1 }: MoveOnRequest) {
+  private async moveOn(one: AdoptedProcess, { to, reason, waits }: MoveOnRequest) {
     const { self, others } = this.node;
     const locked = this.isLocked(one.record.pid);
     const started = this.options.jobs.of(one.record.pid);
@@ -446,13 +447,14 @@ export class Adoptions {
   }
 
   /**
-   * Ends an unprotected stay whose consent has been withdrawn, or whose deputy is too old to ask for any. A process that
-   * does not fit into its home is safer where it is.
+   * Ends an unprotected stay whose consent has been withdrawn, and any stay that an agent with another protocol has
+   * begun. A process that does not fit into its home is safer where it is.
    */
-  private recallWithoutConsent(one: AdoptedProcess): void {
-    const { host, isUnprotected, goingTo } = one;
-    if (host === undefined || !isUnprotected || goingTo !== undefined || one.hasConsentFor(host)) return;
-    if (one.stay.status?.isEnding) return;
+  private recallIfBarred(one: AdoptedProcess): void {
+    const { host, isUnprotected, goingTo, stay } = one;
+    if (host === undefined || goingTo !== undefined) return;
+    const lacksConsent = isUnprotected && !one.hasConsentFor(host) && !stay.status?.isEnding;
+    if (!lacksConsent && stay.status?.protocol === agentProtocol) return;
     if (this.placer !== undefined && hasRoomAtHome(one)) void this.move(one.id, this.node.self, 'bring');
   }
 

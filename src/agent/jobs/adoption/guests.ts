@@ -15,7 +15,6 @@ import type { HpcGuest } from '../../hpc/job-files.ts';
 import { readCgroupCpuUsage } from '../../machine/cpu-usage.ts';
 import {
   cancelCall,
-  deputyProtocol,
   type HostRequest,
   type HostRequirements,
   hostCall,
@@ -217,7 +216,7 @@ export class Guests {
       reason,
       waits: Math.max(0, Math.min(guest.waits, 1 - guest.cpu)),
     }).then(
-      ({ locked, stays, avoided = [] }) => {
+      ({ locked, stays, avoided }) => {
         guest.lockedAt = locked ? this.node.now() : Number.NEGATIVE_INFINITY;
         guest.avoided = { nodes: new Set(avoided), at: this.node.now() };
         if (!stays) return;
@@ -253,13 +252,11 @@ export class Guests {
     return { node, ratio: data.ratio + smoothing * (ratio - data.ratio) };
   }
 
-  private whyUnfit({ protocol, homeFeatures, neededFeatures, avoidedCpus }: HostRequirements): string | undefined {
+  private whyUnfit({ homeFeatures, neededFeatures, avoidedCpus }: HostRequirements): string | undefined {
     const { kernel, features } = this.node.versions;
     const unavailable = whyDeputyIsUnavailable(kernel);
     if (unavailable !== undefined) return `the node ${unavailable}`;
-    if (protocol !== deputyProtocol)
-      return `its version of farm differs (deputy protocol ${deputyProtocol} instead of ${protocol})`;
-    if (avoidedCpus?.includes(this.cpuModel)) return lacksInstruction;
+    if (avoidedCpus.includes(this.cpuModel)) return lacksInstruction;
     return whyCpuIsUnfit(features, homeFeatures, neededFeatures);
   }
 
@@ -298,7 +295,7 @@ export class Guests {
       job: record.offer.job,
       directory: join(this.options.directory, record.name),
       since: this.node.now(),
-      status: { pid: 0, cpuMs: 0, overheadMs: 0, memory: 0 },
+      status: { pid: 0, cpuMs: 0, overheadMs: 0, memory: 0, dataBytes: 0, dataMs: 0, dataNode: 0, linkBytes: 0 },
       counters: undefined,
       cpu: record.offer.job.cpu,
       waits: 0,
@@ -322,7 +319,7 @@ const guestsCpuTime = (): number => readCgroupCpuUsage(deputiesCgroup('guest')).
 
 /** Returns what a guest has transferred between two reports of its deputy. */
 export function transfersBetween(before: GuestStatus, now: GuestStatus): Omit<Transfers, 'elapsedMs'> {
-  const growth = (counter: keyof GuestStatus): number => (now[counter] ?? 0) - (before[counter] ?? 0);
+  const growth = (counter: keyof GuestStatus): number => now[counter] - before[counter];
   return { nodeBytes: growth('dataBytes'), otherBytes: growth('linkBytes'), blockedMs: growth('dataMs') };
 }
 

@@ -6,7 +6,7 @@ import type { JobId } from '../../../cluster/job-id.ts';
 import { callNode } from '../../../cluster/link/link.ts';
 import type { JobOptions } from '../../../cluster/messages/job-metadata.ts';
 import { maxListedArgLength, maxListedArgs } from '../../../cluster/messages/server/jobs.ts';
-import { deputyProtocol, probeCall } from '../../messages/adoption.ts';
+import { probeCall } from '../../messages/adoption.ts';
 import { hasTunables, jobEnvironment, tunablesEntry } from '../mosrun/environment.ts';
 import { jobIdOf } from '../mosrun/job-ids.ts';
 import { forceHint, namedNodes } from '../mosrun/named-nodes.ts';
@@ -133,9 +133,9 @@ async function findNamedNode(
   common: readonly string[] | undefined,
 ): Promise<number> {
   const request = {
-    protocol: deputyProtocol,
     homeFeatures: versions.features,
     neededFeatures: run.portable ? [] : await featuresOfAdopted(pid, versions.features, common),
+    avoidedCpus: [],
   };
   for (const target of namedNodes(run, self)) {
     if (target === self) break;

@@ -105,10 +105,9 @@ export class MoveEstimator {
     this.program.history.beginTrial(job, this.node.now());
   }
 
-  /** The deputy of an older version does not report its cost, so its stays are not judged. */
   noteStatus(status: DeputyStatus): void {
-    const { hasLeft, cpuMs, workMs = cpuMs, lostMs = 0, frozenMs = 0, homeCpuMs, departureCpuMs } = status;
-    if (this.trial === undefined || !hasLeft || homeCpuMs === undefined || departureCpuMs === undefined) return;
+    const { hasLeft, cpuMs, workMs, lostMs, frozenMs, homeCpuMs, departureCpuMs } = status;
+    if (this.trial === undefined || !hasLeft) return;
     const { history } = this.program;
     const busyMs = cpuMs + waitsPerOverhead * status.overheadMs;
     if (this.account === undefined) {

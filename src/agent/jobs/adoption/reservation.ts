@@ -1,11 +1,10 @@
 // Asks another node to await a process, and tells the refusals that last from those that pass.
 import { randomBytes } from 'node:crypto';
 import { errorMessage, FarmError } from '../../../base/errors.ts';
-import { callNode, isUnknownCall } from '../../../cluster/link/link.ts';
+import { callNode } from '../../../cluster/link/link.ts';
 import {
   cancelCall,
   deputyKeyBytes,
-  deputyProtocol,
   type HostReply,
   type HostRequest,
   hostCall,
@@ -35,7 +34,6 @@ export async function reserve(node: ThisNode, to: number, wish: Wish, unfit: Unf
   await node.trust.requireUser(node.self, wish.identity.uid);
   const key = randomBytes(deputyKeyBytes).toString('hex');
   const requirements = {
-    protocol: deputyProtocol,
     homeFeatures: node.versions.features,
     neededFeatures: wish.neededFeatures,
     avoidedCpus: wish.offer.reason === 'asked' ? [] : unfit.avoidedCpus(node),
@@ -44,10 +42,6 @@ export async function reserve(node: ThisNode, to: number, wish: Wish, unfit: Unf
     const reply = await callNode(node.link, to, hostCall, { ...requirements, ...wish, key });
     return { ...reply, ...wish, to, key, validUntil: node.now() + validMs };
   } catch (error) {
-    if (isUnknownCall(error)) {
-      unfit.add(node, to, 'it runs an older agent');
-      throw new FarmError('link.refused', `node ${to} runs an older agent`, 'reboot it to upgrade it', error);
-    }
     if (error instanceof FarmError && error.code === 'migrate.refused') {
       // A node that takes no guests refuses this question too. The first refusal is the one to report.
       const [answer] = await Promise.allSettled([callNode(node.link, to, probeCall, requirements)]);
@@ -57,10 +51,10 @@ export async function reserve(node: ThisNode, to: number, wish: Wish, unfit: Unf
   }
 }
 
-/** Frees the place of a process that does not come. An older agent frees it when it has waited in vain. */
+/** Frees the place of a process that does not come. */
 export async function cancel(node: ThisNode, { to, key, offer }: Reservation): Promise<void> {
   const job = offer.job.id;
   await callNode(node.link, to, cancelCall, { key }).catch((error: unknown) => {
-    if (!isUnknownCall(error)) node.log('warn', 'move.refused', { job, to, reason: errorMessage(error) });
+    node.log('warn', 'move.refused', { job, to, reason: errorMessage(error) });
   });
 }

@@ -37,7 +37,7 @@ export const readAdoptionRecord = objectParser(() => ({
   named: optional(readNamedNodes.schema),
   /** True once it has a limit on CPU time that counts `awayMs`. */
   hasCpuLimit: optional(flag),
-  /** The user to tell if the process is killed. An older agent omits it. */
+  /** The user to tell if the process is killed. It is recorded before the first stay. */
   owner: optional(object({ uid: integer, command: text, leader: optional(object(processId)) })),
   /** Numbers the requests to its deputy. */
   attempt: integer,
@@ -66,9 +66,9 @@ export const readMosrunJob = objectParser(() => ({
   portable: optional(flag),
   /** mosrun --allow-unprotected. */
   allowsUnprotected: optional(flag),
-  /** The files of mosrun's standard streams, and its other descriptors. An older agent omits them. */
-  streams: optional(listOf(3, text)),
-  inherited: optional(listOf(maxInherited, object({ fd: integer, file: text }))),
+  /** The files of mosrun's standard streams, and its other descriptors. */
+  streams: listOf(3, text),
+  inherited: listOf(maxInherited, object({ fd: integer, file: text })),
 }));
 export type MosrunJob = ReturnType<typeof readMosrunJob>;
 
@@ -76,7 +76,7 @@ export type MosrunJob = ReturnType<typeof readMosrunJob>;
 export const protectionNumbers = { none: 0, preferred: 1, required: 2 } as const;
 export type Protection = keyof typeof protectionNumbers;
 
-/** The terms of a stay that nobody has asked for, which deputy/home/home.c reads along with the request. */
+/** The terms of a stay that nobody has asked for, with which the request begins. */
 export interface Terms {
   /** True if the balancer has chosen the stay to save CPU time, so that its failure must leave no trace. */
   readonly isTrial: boolean;
@@ -84,16 +84,15 @@ export interface Terms {
   readonly avoidsLocks: boolean;
 }
 
-/** Writes the terms first, since a deputy may take the request at once. */
+/** Writes the file that deputy/home/home.c reads. */
 export function writeRequest(directory: string, request: string, { isTrial, avoidsLocks }: Terms): void {
-  writeState(directory, 'terms', `${Number(isTrial)} ${Number(avoidsLocks)}`);
-  writeState(directory, 'request', request);
+  writeState(directory, 'request', `${Number(isTrial)} ${Number(avoidsLocks)} ${request}`);
 }
 
 /** Written by deputy/home/status.c. */
 export const readDeputyStatus = objectParser(() => ({
-  /** Deputies up to 0.4.0 omit it. */
-  protocol: optional(integer),
+  /** The `agentProtocol` of the agent that has started it. */
+  protocol: integer,
   attempt: integer,
   /** `lost`: the deputy had to kill the process. */
   phase: z.enum(['away', 'home', 'ended', 'lost']),
@@ -103,35 +102,32 @@ export const readDeputyStatus = objectParser(() => ({
    * `instruction`: it came home for an instruction that the other CPU lacks. `cpu-clock`: it read its CPU clock early
    * in a trial. `file-lock`: it takes or holds a file lock.
    */
-  reasonCode: optional(text),
+  reasonCode: text,
   isNodeLost: flag,
   /** True if the deputy keeps running after the stay, and takes the next request. */
   isFollowed: flag,
-  /** True while the process would survive the loss of its node. The deputy of 0.3.0 calls it `isMirrored`. */
-  isProtected: optional(flag),
-  isMirrored: optional(flag),
+  /** True while the process would survive the loss of its node. */
+  isProtected: flag,
   /** True if the process has stayed or come home only because it could not be protected. */
-  needsConsent: optional(flag),
+  needsConsent: flag,
   /** True while it handles SIGINT or SIGTERM without protection. That lasts for a few seconds. */
-  isEnding: optional(flag),
-  checkpoints: optional(nonNegative),
-  /** True if a following deputy detaches on SIGUSR1, and attaches again on SIGUSR2. */
-  canDetach: optional(flag),
+  isEnding: flag,
+  checkpoints: nonNegative,
   cpuMs: nonNegative,
-  /** The program's own computing, and the time that being away has taken from it. Older deputies omit them. */
-  workMs: optional(nonNegative),
-  lostMs: optional(nonNegative),
-  /** The CPU time of the deputy and the original: in the whole stay, and until it had left. Older deputies omit it. */
-  homeCpuMs: optional(nonNegative),
-  departureCpuMs: optional(nonNegative),
-  /** The real time for which its departure has frozen it, and at last its return. Deputies up to 0.5.0 omit it. */
-  frozenMs: optional(nonNegative),
+  /** The program's own computing, and the time that being away has taken from it. */
+  workMs: nonNegative,
+  lostMs: nonNegative,
+  /** The CPU time of the deputy and the original: in the whole stay, and until it had left. */
+  homeCpuMs: nonNegative,
+  departureCpuMs: nonNegative,
+  /** The real time for which its departure has frozen it, and at last its return. */
+  frozenMs: nonNegative,
   /** Time that its trips have taken beyond the calls themselves. */
   overheadMs: nonNegative,
   trips: nonNegative,
   memory: nonNegative,
-  /** Read and written by the other node itself. An older deputy omits it. */
-  delegatedBytes: optional(nonNegative),
+  /** Read and written by the other node itself. */
+  delegatedBytes: nonNegative,
 }));
 export type DeputyStatus = ReturnType<typeof readDeputyStatus>;
 
@@ -155,14 +151,11 @@ export const readGuestStatus = objectParser(() => ({
   cpuMs: nonNegative,
   overheadMs: nonNegative,
   memory: nonNegative,
-  /**
-   * Bytes of delegated files in /mfs, the time that they took, the node of the latest, and bytes to and from home. An
-   * older deputy omits them.
-   */
-  dataBytes: optional(nonNegative),
-  dataMs: optional(nonNegative),
-  dataNode: optional(integer),
-  linkBytes: optional(nonNegative),
+  /** Bytes of delegated files in /mfs, the time that they took, the node of the latest, and bytes to and from home. */
+  dataBytes: nonNegative,
+  dataMs: nonNegative,
+  dataNode: integer,
+  linkBytes: nonNegative,
 }));
 export type GuestStatus = ReturnType<typeof readGuestStatus>;
 

@@ -22,7 +22,7 @@ export class UnfitNodes {
     this.cpus.set(model, now() + forgetAfterMs);
   }
 
-  /** Returns the reason for each node. One that has restarted may have been upgraded, and gets another chance. */
+  /** Returns the reason for each node. One that has restarted may have another kernel, and gets another chance. */
   reasons({ member, now }: Peers): ReadonlyMap<number, string> {
     for (const [node, { incarnation, until }] of this.nodes)
       if (now() >= until || member(node)?.incarnation !== incarnation) this.nodes.delete(node);

@@ -5,33 +5,21 @@ import { cpuMismatch } from '../../../cluster/cpu-features.ts';
 import type { Versions } from '../../../cluster/messages/job-metadata.ts';
 import { readKernelFile } from '../../machine/cpu-usage.ts';
 
-/**
- * Version of the migration and checkpoint format, independent of farm's version. Released agents compare it exactly, so
- * a change breaks migration with them and invalidates all checkpoints.
- */
+/** Version of the format of a dump. Checkpoints store it, so a change invalidates them all. */
 const jobProtocol = '0.1.0';
 
-/**
- * Returns why `here` cannot restore a job dumped at `there`, or undefined. A job returning home (`isHome`) skips the
- * protocol check, so that upgrades do not strand it.
- */
-export function versionMismatch(here: Versions, there: Versions, isHome = false): string | undefined {
-  if (here.kernel !== there.kernel && !(isHome && isSameImage(here, there)))
-    return `its kernel is ${here.kernel}, but the job needs ${there.kernel}`;
+/** Returns why `here` cannot restore a job dumped at `there`, or undefined. */
+export function versionMismatch(here: Versions, there: Versions): string | undefined {
+  if (here.kernel !== there.kernel) return `its kernel is ${here.kernel}, but the job needs ${there.kernel}`;
   if (here.criu !== there.criu)
     return here.criu === ''
       ? 'criu is not installed there'
       : `its criu is version ${here.criu}, but the job's node has ${there.criu === '' ? 'none' : there.criu}`;
   const cpu = cpuMismatch(here.features, there.features);
   if (cpu !== undefined) return cpu;
-  if (here.agent !== there.agent && !isHome)
+  if (here.agent !== there.agent)
     return `its version of farm differs (job protocol ${here.agent} instead of ${there.agent})`;
   return undefined;
-}
-
-/** The same image implies the same kernel. Some older agents reported the build host's kernel. */
-function isSameImage(one: Versions, other: Versions): boolean {
-  return one.image !== '' && one.image === other.image;
 }
 
 /** `criu`: the version from `criu --version`, or empty. */

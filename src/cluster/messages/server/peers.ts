@@ -16,8 +16,6 @@ import { nodeId } from '../job-spec.ts';
 export const pairKeysPath = '/agent/pair-keys';
 /** Query: `id`, the node whose users are wanted. */
 export const loginsPath = '/agent/logins';
-/** With this query parameter of `loginsPath`, an agent says that it obeys `trusted_nodes`. */
-export const obeysTrustParameter = 'obeys-trust';
 
 const maxEntries = 65_536;
 

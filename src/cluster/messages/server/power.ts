@@ -14,7 +14,7 @@ export const readAgentPowerRequest = objectParser(() => ({
 }));
 export type AgentPowerRequest = ReturnType<typeof readAgentPowerRequest>;
 
-/** Has its own stream type, which older agents refuse. They would ignore one more field, and interrupt their users. */
+/** Link stream type of the request that an agent obeys only while its node is idle. */
 export const idlePowerPurpose = 'farm.power-if-idle';
 
 export interface IdlePowerRequest extends Pick<AgentPowerRequest, 'program'> {

@@ -68,7 +68,7 @@ const readSeen = objectParser(() => ({ ...member, age: nonNegative, facts: readF
 /** A member as the reporting node sees it. The server builds its cluster view from these. */
 export type SeenMember = ReturnType<typeof readSeen>;
 
-/** Validates a report and drops unknown fields. Older agents omit the optional ones. Throws `WireError` `shape`. */
+/** Validates a report and drops unknown fields. Throws `WireError` `shape`. */
 export const readReport = objectParser(() => ({
   /** Host name. */
   name: textMatching(/^[a-zA-Z0-9][\w.-]{0,252}$/),
@@ -104,9 +104,11 @@ export const readReport = objectParser(() => ({
   seen: listOf(maxSeenMembers, readSeen.schema),
   /** The agent's version. */
   version: factFields.version,
+  /** Its `agentProtocol`. A report without one counts as that of another protocol. */
+  protocol: optional(integer),
   /** The version of the image that the node has booted: `debian-13/4f2a90cc1b7e`. */
   image: optional(textMatching(/^[\w.-]{1,100}\/[0-9a-f]{12}$/)),
-  failedUnits: optional(listOf(maxFailedUnits, textMatching(unitNamePattern))),
+  failedUnits: listOf(maxFailedUnits, textMatching(unitNamePattern)),
   /** The units that a slow boot is still starting. */
   startingUnits: optional(listOf(maxFailedUnits, textMatching(unitNamePattern))),
   /** Whether this boot has shown a login screen. Absent from a node that is not meant to have one. */
@@ -115,21 +117,21 @@ export const readReport = objectParser(() => ({
   missingMounts: optional(listOf(maxMissingMounts, textMatching(mountPointPattern))),
   lackingDevices: optional(listOf(maxLackingDevices, readLackingDevice.schema)),
   /** True once the agent can run jobs. */
-  takesJobs: optional(flag),
+  takesJobs: flag,
   /** True if it runs jobs, but no self-contained ones, and makes no checkpoints. */
   lacksCriu: optional(flag),
   /** In Mbit/s, if known. */
   linkSpeed: optional(integer),
   /** UIDs of logged-in users. */
-  people: optional(listOf(maxReportedUsers, integerIn(0, 2 ** 32))),
+  people: listOf(maxReportedUsers, integerIn(0, 2 ** 32)),
   /** The ways in which the node is in use; empty if it is idle. */
-  uses: optional(listOf(maxUses, textMatching(usePattern))),
+  uses: listOf(maxUses, textMatching(usePattern)),
   /** For the batch queue. */
-  hardware: optional(readHardware.schema),
-  /** CPU features, on x86-64 only. Older agents send just those that glibc dispatches on. */
+  hardware: readHardware.schema,
+  /** CPU features, on x86-64 only. */
   instructions: optional(mapped(listOf(maxCpuFeatures, text), instructionFlagsIn)),
   /** Jobs with this home node. */
-  jobs: optional(listOf(maxReportedJobs, readReportedJob.schema)),
+  jobs: listOf(maxReportedJobs, readReportedJob.schema),
 }));
 export type AgentReport = ReturnType<typeof readReport>;
 

@@ -12,12 +12,11 @@ export const useDescriptions = {
   inhibitor: 'a program holds off its shutdown (systemd-inhibit)',
   busy: 'its CPUs are busy',
   unknown: 'it is not known whether it is in use',
-  'old-agent': 'its agent is too old to tell whether it is idle',
 } as const;
 
 export type Use = keyof typeof useDescriptions;
 
-/** Reports carry uses as free words, so that a server accepts those of a newer agent. */
+/** Reports carry uses as free words, so that the server accepts those of an agent with another protocol. */
 export const usePattern: RegExp = /^[a-z-]{1,32}$/;
 export const maxUses = 32;
 

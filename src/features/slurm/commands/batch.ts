@@ -40,7 +40,7 @@ function batchServe(features: readonly Feature[]): Command {
       ) => {
         const directory = realpathSync(farmDirectory(command));
         const interrupts = openInterrupts(new FarmError('batch.interrupted', 'the queue was interrupted'));
-        const power = async ({ order, nodes, ifIdle }: BatchPowerRequest): Promise<void> => {
+        const power = async ({ order, nodes }: BatchPowerRequest): Promise<void> => {
           await run(nodeProgram(), [
             commandPath,
             '-C',
@@ -48,7 +48,7 @@ function batchServe(features: readonly Feature[]): Command {
             'power',
             order,
             ...nodes,
-            ...(order === 'off' ? [ifIdle === true ? '--if-idle' : '--soft'] : []),
+            ...(order === 'off' ? ['--if-idle'] : []),
           ]);
         };
         const log = openLog(logFormat, process.stdout, verbose === true ? 'debug' : 'info');

@@ -44,9 +44,8 @@ describe("a process's traffic", () => {
   test.each([
     ['is the time that its transfers take over a slow link', 1600, 0.8],
     ['is small if they are quick', 10, 0.1],
-    ['is small if its deputy does not time them', undefined, 0.1],
   ])('as a guest %s', (_, dataMs, ratio) => {
-    const idle = { pid: 7, cpuMs: 0, overheadMs: 0, memory: 0 };
+    const idle = { pid: 7, cpuMs: 0, overheadMs: 0, memory: 0, dataBytes: 0, dataMs: 0, dataNode: 0, linkBytes: 0 };
     const transfers = transfersBetween(idle, { ...idle, dataBytes: 0.4 * megabyte, dataMs });
     expect(trafficRatio({ ...transfers, ...interval })).toBe(ratio);
   });

@@ -17,7 +17,7 @@ async function observed(): Promise<MoveEstimator> {
 
 function stayBriefly(estimator: MoveEstimator, ending: Ending): boolean {
   estimator.beginTrial('1-100-7', worker);
-  estimator.noteStatus({ hasLeft: true, cpuMs: 10, homeCpuMs: 100, departureCpuMs: 50 } as DeputyStatus);
+  estimator.noteStatus(awayFor(10));
   return estimator.endTrial(ending, 10);
 }
 
@@ -41,18 +41,17 @@ test('a program is not blamed for a stay that somebody else has ended', async ()
   expect(verdict(estimator)).toBeUndefined();
 });
 
+function awayFor(cpuMs: number): DeputyStatus {
+  const costs = { overheadMs: 0, lostMs: 0, frozenMs: 0, homeCpuMs: 100, departureCpuMs: 50 };
+  return { hasLeft: true, cpuMs, workMs: cpuMs, ...costs } as DeputyStatus;
+}
+
 test('a guest is called home if its trips leave it no faster than at home', async () => {
   const isLosingAfter = async (overheadMs: number) => {
     const estimator = await observed();
     vi.spyOn(estimator.recent, 'cpuShare').mockReturnValue(1 / 3);
     estimator.beginTrial('1-100-7', worker);
-    estimator.noteStatus({
-      hasLeft: true,
-      cpuMs: 2000,
-      overheadMs,
-      homeCpuMs: 100,
-      departureCpuMs: 50,
-    } as DeputyStatus);
+    estimator.noteStatus({ ...awayFor(2000), overheadMs });
     return estimator.account?.isLosing;
   };
   expect([await isLosingAfter(2000), await isLosingAfter(4000)]).toEqual([false, true]);
@@ -63,7 +62,7 @@ test('a stay counts as a loss at once if its moves have frozen the process for l
     const estimator = await observed();
     vi.spyOn(estimator.recent, 'cpuShare').mockReturnValue(1 / 3);
     estimator.beginTrial('1-100-7', worker);
-    const status = { hasLeft: true, cpuMs, overheadMs: 0, homeCpuMs: 100, departureCpuMs: 50 } as DeputyStatus;
+    const status = awayFor(cpuMs);
     estimator.noteStatus({ ...status, frozenMs: 50 });
     estimator.noteStatus({ ...status, frozenMs: 10_000 });
     return [estimator.endTrial('returned', cpuMs), verdict(estimator)];
@@ -76,7 +75,7 @@ test('a guest that has grown goes on to another host only once it has won the ti
   const estimator = await observed();
   estimator.beginTrial('1-100-7', worker);
   const isWorthItAfter = (cpuMs: number, memory: number) => {
-    estimator.noteStatus({ hasLeft: true, cpuMs, overheadMs: 0, homeCpuMs: 100, departureCpuMs: 50 } as DeputyStatus);
+    estimator.noteStatus(awayFor(cpuMs));
     return estimator.isWorthMovingOn(memory);
   };
   expect([isWorthItAfter(2000, 1e6), isWorthItAfter(2000, 1e9), isWorthItAfter(60_000, 1e9)]).toEqual([
@@ -130,7 +129,7 @@ test('calls count as regular only while they go on', async () => {
 test('a stay that paid is a loss after all if tracing the process at home takes more than it has saved', async () => {
   const estimator = await observed();
   estimator.beginTrial('1-100-7', worker);
-  estimator.noteStatus({ hasLeft: true, cpuMs: 3000, homeCpuMs: 100, departureCpuMs: 50 } as DeputyStatus);
+  estimator.noteStatus(awayFor(3000));
   estimator.endTrial('finished', 3000);
   const verdicts = [5000, 5500, 7000].map((deputyMs) => {
     estimator.noteTracing(deputyMs);

@@ -47,7 +47,7 @@ test.each([{ incarnation: 2 }, { now: 600_000 }])('an unfit node is avoided unti
 });
 
 test('a busy node is not avoided, unless it has a CPU that the program has come home from', async () => {
-  const { home, unfit, ask, avoided } = refusedHome(({ avoidedCpus }) => avoidedCpus?.[0]);
+  const { home, unfit, ask, avoided } = refusedHome(({ avoidedCpus }) => avoidedCpus[0]);
   await ask();
   expect(avoided()).toEqual([]);
   unfit.addCpu(home, 'an old model');

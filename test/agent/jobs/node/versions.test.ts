@@ -38,24 +38,11 @@ describe('a job dumped on another node', () => {
     expect(versionMismatch(versions, { ...versions, ...there })).toBe(expected);
   });
 
-  test('jobs and checkpoints are compatible with 0.1.0 and 0.2.0 in both directions', async () => {
+  test('the checkpoints of every release have today’s job protocol', async () => {
     const own = await ownVersions('4.1.1', 'mos');
-    // Both released agents send and store this text, and refuse any other.
     const released = { ...own, agent: '0.1.0' };
     expect(own).toEqual(released);
     expect(versionMismatch(own, released)).toBeUndefined();
-  });
-
-  test('a job comes home from a node with another job protocol', () => {
-    expect(versionMismatch(versions, { ...versions, agent: '0.2.0' }, true)).toBeUndefined();
-  });
-
-  test('a job can return home from an agent reporting a different kernel only if the image is the same', () => {
-    const here = { ...versions, image: '/debian-13/1' };
-    expect(versionMismatch(here, { ...here, kernel: '7.3' }, true)).toBeUndefined();
-    expect(versionMismatch(here, { ...here, kernel: '7.3', image: '/debian-13/2' }, true)).toMatch(
-      /^its kernel is .*, but the job needs 7.3$/,
-    );
   });
 
   test('the flags of the first CPU are read', () => {

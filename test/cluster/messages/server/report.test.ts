@@ -13,8 +13,10 @@ import {
 } from '../../../../src/cluster/messages/server/report.ts';
 import { untilFuzzed } from '../../../support/fuzz.ts';
 import { facts, measures } from '../../facts.ts';
+import { idleReport } from '../../reports.ts';
 
 const report: AgentReport = {
+  ...idleReport,
   name: 'n1.farm',
   id: 1,
   incarnation: 1_700_000_000_000,
@@ -53,9 +55,9 @@ test('a report round-trips, dropping unknown fields', () => {
   expect(readReport(JSON.parse(JSON.stringify({ ...report, colour: 'red', constructor: 1 })))).toEqual(report);
 });
 
-test("an older agent's report without failed units is accepted", () => {
-  const { failedUnits: _, ...older } = report;
-  expect(readReport(older)).toEqual(older);
+test('a report without a protocol is accepted, so that its node can be named and restarted', () => {
+  const { protocol: _, ...outdated } = report;
+  expect(readReport(outdated)).toEqual(outdated);
 });
 
 describe('refused reports', () => {

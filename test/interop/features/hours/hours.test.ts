@@ -47,9 +47,9 @@ async function switchOff(...nodes: readonly string[]): Promise<void> {
   for (const node of nodes) await expect.poll(async () => (await statusOf(node))?.stage).toBe('leaving');
 }
 
-async function setUses(node: string, uses: readonly string[] | 'old', lateUses?: readonly string[]): Promise<void> {
+async function setUses(node: string, uses: readonly string[], lateUses?: readonly string[]): Promise<void> {
   room.change({ node, uses, ...(lateUses && { lateUses }) });
-  const seen = async () => statusOf(node).then((status) => [status?.stage, status?.agent?.uses ?? 'old']);
+  const seen = async () => statusOf(node).then((status) => [status?.stage, status?.agent?.uses]);
   await expect.poll(seen).toEqual(['up', uses]);
 }
 
@@ -91,15 +91,26 @@ function secondsToLastPacket(start: number): number {
   return packets.at(-1)!.seconds - start / 1000;
 }
 
-it('--if-idle spares a node in use, one whose user came after its last report, and one with an older agent', async () => {
-  await Promise.all([setUses('n2', ['person']), setUses('n3', [], ['left-running']), setUses('n4', 'old')]);
+it('--if-idle spares a node in use, and one whose user came after its last report', async () => {
+  await Promise.all([setUses('n2', ['person']), setUses('n3', [], ['left-running']), setUses('n4', ['job'])]);
   const output = await farm('power', 'restart', 'all', '--if-idle');
   expect(output).toContain('n1  agent  told  it restarts\n');
   expect(output).toContain('n2: stays on, because somebody is logged in\n');
   expect(output).toContain('n3: stays on, because a user has left a program running\n');
-  expect(output).toMatch(/n4: stays on, because .*its agent is too old to tell whether it is idle\n/);
+  expect(output).toContain('n4: stays on, because it is the home of a job');
   expect(output).toContain('status 1');
   await expect.poll(told).toEqual(['n1 reboot']);
+});
+
+it('the status and doctor name a node whose agent has another protocol, with a command that restarts it', async () => {
+  const hint = 'run: farm power restart n1 --when-idle';
+  room.change({ node: 'n1', isOutdated: true });
+  await expect.poll(() => farm('status')).toContain(hint);
+  expect(await farm('doctor')).toContain(hint);
+  expect(await farm(...hint.split(' ').slice(2))).toContain('status 0');
+  await expect.poll(told).toEqual(['n1 reboot']);
+  room.change({ node: 'n1' });
+  await expect.poll(() => farm('status')).not.toContain('must be restarted');
 });
 
 it('--when-idle says why it waits, outlasts a gap in the reports, and goes on at the logout', async () => {
@@ -116,13 +127,12 @@ it('--when-idle says why it waits, outlasts a gap in the reports, and goes on at
   await expect.poll(told).toEqual(['n2 poweroff']);
 });
 
-it('after hours, only the idle node is switched off, and the status names the one that never can be', async () => {
+it('after hours, only the idle node is switched off', async () => {
   await setUses('n2', ['batch-job']);
   setHours(closed);
   await room.server.heard('hours.off', ({ node }) => node === 'n1');
   await room.server.heard('hours.in-use', ({ node }) => node === 'n3');
   await expect.poll(told).toEqual(['n1 poweroff']);
-  expect(await farm('status')).toContain('n4: stays on after hours, because its agent is too old');
   expect(packets).toEqual([]);
 });
 

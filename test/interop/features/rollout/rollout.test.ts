@@ -106,8 +106,8 @@ afterAll(() => room?.end());
 describe('farm rollout', { timeout: 180_000 }, () => {
   it('takes a good version to one node, two and four, waits for a person, and outlives its terminal and server', async () => {
     const old = current();
-    farm(room.directory, 'boot', 'n11', 'local');
-    await resetNodes({ n8: { people: [1001] }, n9: { isOff: true }, n10: { uses: 'old' } });
+    farm(room.directory, 'boot', 'n[10-11]', 'local');
+    await resetNodes({ n8: { people: [1001] }, n9: { isOff: true } });
     const version = await makeVersion('good');
     const started = startFarm('rollout', 'start', image);
 
@@ -140,8 +140,7 @@ describe('farm rollout', { timeout: 180_000 }, () => {
   n[1-7]: passed
   n8: waiting (somebody is logged in)
   n9: off
-  n10: skipped (its agent is too old to tell whether it is idle)
-  n11: skipped (its boot action is local)
+  n[10-11]: skipped (its boot action is local)
 `);
     expect(current()).toBe(old);
 

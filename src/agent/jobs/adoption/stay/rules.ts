@@ -145,7 +145,7 @@ export function hasLeft({ phase }: Stay): boolean {
 
 /** Returns true while the process would die with another node. */
 export function isUnprotected(stay: Stay): boolean {
-  return stay.phase === 'away' && stay.status.phase === 'away' && !(stay.status.isProtected ?? stay.status.isMirrored);
+  return stay.phase === 'away' && stay.status.phase === 'away' && !stay.status.isProtected;
 }
 
 function open(state: StayState, reservation: Reservation): StayStep {

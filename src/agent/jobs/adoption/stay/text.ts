@@ -14,8 +14,7 @@ export interface StayFacts {
 }
 
 export function describeStay(stay: StayFacts): readonly string[] {
-  const { cpuMs, homeCpuMs, trips, overheadMs, isNodeLost, delegatedBytes = 0 } = stay.status;
-  const { workMs = cpuMs, lostMs = 0 } = stay.status;
+  const { workMs, lostMs, homeCpuMs, trips, overheadMs, isNodeLost, delegatedBytes } = stay.status;
   if (isNodeLost) return [`node ${stay.node} has failed, so the process is repeating its most recent work at home`];
   return [
     ...(stay.isUntrusted ? ['that node is not trusted, so it is called home as soon as its memory fits there'] : []),
@@ -26,7 +25,7 @@ export function describeStay(stay: StayFacts): readonly string[] {
         ]
       : []),
     `it has computed for ${workMs} ms on that node and made ${trips} ${trips === 1 ? 'trip' : 'trips'} home for system calls; being away has cost it ${Math.max(lostMs, overheadMs)} ms`,
-    ...(homeCpuMs === undefined ? [] : [`sending and serving it has cost its home ${homeCpuMs} ms of CPU time`]),
+    `sending and serving it has cost its home ${homeCpuMs} ms of CPU time`,
     'no debugger can attach to a process that has computed on another node; start one that needs it with nomig',
     stay.isProtected ? 'if that node fails, it goes on at home' : 'if that node fails, it is killed',
     `  ${describeConsent(stay)}`,

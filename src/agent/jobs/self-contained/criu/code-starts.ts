@@ -25,7 +25,7 @@ export function repairCodeStarts(pids: readonly number[], originals: readonly Co
   const codeByPid = new Map(originals.map(({ pid, hex }) => [pid, hex]));
   for (const pid of pids) {
     const hex = codeByPid.get(innerPidOf(pid));
-    if (hex === undefined) continue; // checkpoints and older agents have no such record
+    if (hex === undefined) continue; // checkpoints have no such record
     atCodeStart(pid, (memory, address) => {
       if (readHex(memory, address) !== hex) writeSync(memory, hex, address, 'hex');
     });

@@ -31,7 +31,7 @@ export async function waitForLine(
   }
 }
 
-/** Leaves space for the file names. Released agents accept only packed images. */
+/** Leaves space for the file names. */
 const maxPackedBytes = maxPackedImagesBytes - 2 ** 20;
 
 /**

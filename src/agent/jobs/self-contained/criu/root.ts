@@ -2,14 +2,14 @@
 // jobs are here.
 import { mkdir, readdir, readFile, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { errorMessage, FarmError } from '../../../../base/errors.ts';
+import { errorMessage } from '../../../../base/errors.ts';
 import type { Log } from '../../../../base/log.ts';
 import { run } from '../../../../base/processes.ts';
 import { mountError, unmount } from '../../../mfs/loopback-mount.ts';
 import { nodeNumber } from '../../../mfs/node-relay.ts';
 import { parseMounts } from '../../../mfs/shown-mounts.ts';
 import type { RootOf } from '../job/types.ts';
-import { rootAddressIn, sharedAddress } from '../locks/root-addresses.ts';
+import { sharedAddress } from '../locks/root-addresses.ts';
 import type { RootsServer } from '../locks/roots-server.ts';
 
 /** Mount points are named `HOME` (node number), or `HOME-ADDRESS` if dedicated to one job. */
@@ -27,10 +27,7 @@ const minRebootMs = 10_000;
 /** Mount operations, replaceable in tests. */
 export interface RootMounts {
   readonly has: (at: string) => Promise<boolean>;
-  /**
-   * Throws if the home node does not reply, the mount is stale after its reboot, or an older agent mounted it without
-   * locking.
-   */
+  /** Throws if the home node does not reply, or the mount is stale after its reboot. */
   readonly probe: (at: string) => Promise<unknown>;
   /** Mounts the root of `home`, replacing any existing mount. Throws FarmError `hpc.mount`. */
   readonly mount: (at: string, home: number, address: string) => Promise<void>;
@@ -44,8 +41,6 @@ export function kernelMounts(server: Pick<RootsServer, 'mount'>): RootMounts {
   return {
     has: async (at) => (await mountAt(at)) !== undefined,
     async probe(at) {
-      if (rootAddressIn((await mountAt(at))?.options ?? '') === undefined)
-        throw new FarmError('hpc.mount', 'it is mounted without locks');
       // Use a killable process: a thread would block until the home node replies.
       await run('stat', ['-f', at], { signal: AbortSignal.timeout(probeTimeoutMs) });
     },

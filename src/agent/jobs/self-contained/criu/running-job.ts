@@ -4,7 +4,7 @@ import { readlinkSync, statfsSync, writeFileSync } from 'node:fs';
 import { readFile, readlink, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { finished } from 'node:stream/promises';
-import { FarmError, ignoreGone, unlessGone } from '../../../../base/errors.ts';
+import { ignoreGone, unlessGone } from '../../../../base/errors.ts';
 import { run } from '../../../../base/processes.ts';
 import type { Window } from '../../../../cluster/messages/job-spec.ts';
 import { lowestPriorityNice, normalNice } from '../../../machine/cpu-priority.ts';
@@ -38,7 +38,7 @@ export const unreadName = 'unread';
 /** Input reclaimed for a migration that the previous agent had not yet written back to the pipe. */
 const pendingInputName = 'left';
 
-type Images = Pick<FrozenJob, 'images' | 'large' | 'hasLocks'>;
+type Images = Pick<FrozenJob, 'images' | 'large'>;
 const noImages: Images = { images: Buffer.alloc(0) };
 
 export class Job implements RunningJob {
@@ -128,8 +128,7 @@ export class Job implements RunningJob {
 
   async instructions(): Promise<readonly string[] | undefined> {
     // Without the tunable, only the startup scripts could appear restricted.
-    const mayHaveTunable =
-      this.spec.adopted || this.spec.environment.some((entry) => entry.startsWith('GLIBC_TUNABLES='));
+    const mayHaveTunable = this.spec.environment.some((entry) => entry.startsWith('GLIBC_TUNABLES='));
     return mayHaveTunable ? await instructionsOf(this.body.cgroup.pids()) : undefined;
   }
 
@@ -164,7 +163,7 @@ export class Job implements RunningJob {
           hasLocks,
           heir: await passLocks(locks, (passing) => this.places.passLocks(home, passing)),
         });
-        return { ...(await collectImages(directory)), hasLocks };
+        return await collectImages(directory);
       });
     });
   }
@@ -254,9 +253,6 @@ export class Job implements RunningJob {
   }
 
   async checkpoint(directory: string, onFrozen: () => void | Promise<void> = () => {}): Promise<void> {
-    // Replayed output is deduplicated by byte offset, but an adopted program's relay frames it differently each time.
-    if (this.spec.adopted)
-      throw new FarmError('job.immovable', 'an adopted program has no checkpoints', 'start it with mosrun -A MINUTES');
     const frozenJob = await this.dumps.fullDump(join(directory, 'images'), (dump) =>
       this.freezeToSave(() => dump(this.sleepers).then(() => noImages)),
     );

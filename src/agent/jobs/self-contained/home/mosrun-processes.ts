@@ -1,11 +1,11 @@
-// Accepts the mosrun processes that wait for this node's self-contained jobs. A process that an agent before 0.3.0 has
-// adopted counts as one too. A new one's job is started (start-job.ts); a known job reconnects by itself (home.ts).
+// Accepts the mosrun processes that wait for this node's self-contained jobs. A new one's job is started
+// (start-job.ts); a known job reconnects by itself (home.ts).
 //
 // Stored and released names call such a process "deputy": the directory, the key of a job's spec, and the events. It has
 // nothing to do with the program in src/deputy.
 
-import { existsSync, mkdirSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { errorMessage, FarmError } from '../../../../base/errors.ts';
 import type { JobId } from '../../../../cluster/job-id.ts';
 import { isOfSameProcess, jobIdOf, mosrunPidOf } from '../../mosrun/job-ids.ts';
@@ -21,11 +21,6 @@ import { callerOf, MosrunProcess } from './mosrun-process.ts';
 import type { NewMosrun, StartJobOptions } from './start-job.ts';
 import { startMosrunJob } from './start-job.ts';
 
-/**
- * Returns the directory for adopted programs' mosrun processes. Only the agent can write it, so users cannot squat on
- * names.
- */
-const adoptedDirectory = (mosruns: string): string => join(dirname(mosruns), 'adopted');
 /** Guards against runaway loops: each mosrun process costs the agent several descriptors. */
 const maxMosruns = 1000;
 /** mosrun's exit status for usage errors and failed starts. */
@@ -42,21 +37,18 @@ export class MosrunProcesses {
   private readonly node: ThisNode;
   private readonly home: Home;
   private readonly options: MosrunProcessesOptions;
-  private readonly adoptedPath: string;
   /** Keyed by pid, the directory name. */
   private readonly mosruns = new Map<string, MosrunProcess | 'opening'>();
   /** Mosrun processes whose failure to open (e.g. out of descriptors) is already logged. */
   private readonly unreadable = new Set<string>();
   private isStopped = false;
-  private readonly stopWatchers: readonly (() => void)[];
+  private readonly stopWatching: () => void;
 
   constructor(node: ThisNode, home: Home, options: MosrunProcessesOptions) {
     this.node = node;
     this.home = home;
     this.options = options;
-    this.adoptedPath = adoptedDirectory(options.directory);
     createRequestDirectory(options.directory);
-    mkdirSync(this.adoptedPath, { recursive: true, mode: 0o711 });
     for (const id of home.table.known()) {
       const path = this.pathOf(mosrunPidOf(id));
       const stat = existsSync(path) ? statOf(Number(mosrunPidOf(id))) : undefined;
@@ -64,22 +56,19 @@ export class MosrunProcesses {
       removeEntry(path);
       this.abandon(id);
     }
-    this.stopWatchers = [
-      watchRequests(
-        options.directory,
-        node.log,
-        (name) => void this.accept(name),
-        () => this.poll(),
-      ),
-      watchRequests(this.adoptedPath, node.log, (name) => void this.accept(name)),
-    ];
+    this.stopWatching = watchRequests(
+      options.directory,
+      node.log,
+      (name) => void this.accept(name),
+      () => this.poll(),
+    );
   }
 
   /** Stops accepting new mosrun processes. */
   stop(): void {
     this.isStopped = true;
     this.home.stop();
-    for (const end of this.stopWatchers) end();
+    this.stopWatching();
   }
 
   /** Hands the mosrun processes over to the next agent. */
@@ -89,28 +78,19 @@ export class MosrunProcesses {
   }
 
   private pathOf(name: string): string {
-    const isRegistered = [...this.home.table.jobs.values()].some(
-      ({ spec }) => spec.adopted && String(spec.deputy) === name,
-    );
-    return join(
-      isRegistered || existsSync(join(this.adoptedPath, name)) ? this.adoptedPath : this.options.directory,
-      name,
-    );
+    return join(this.options.directory, name);
   }
 
   private async accept(name: string): Promise<void> {
     if (this.isStopped || this.mosruns.has(name)) return;
     const path = this.pathOf(name);
-    /** True if the process is being adopted and another user created this directory under its pid. */
-    const isImpostor = (): boolean => this.pathOf(name) !== path;
     // inotify also reports deletions.
     if (!existsSync(path)) return;
     this.mosruns.set(name, 'opening');
     try {
-      await waitForMosrunDrain(path, () => this.isStopped || isImpostor());
+      await waitForMosrunDrain(path, () => this.isStopped);
       if (this.isStopped) return;
-      const caller = await callerOf(Number(name), dirname(path) === this.adoptedPath);
-      if (isImpostor()) throw new FarmError('job.files', `process ${name} is not mosrun`);
+      const caller = await callerOf(Number(name), false);
       const mosrun = this.open(path, caller);
       this.mosruns.set(name, mosrun);
       this.unreadable.delete(name);
@@ -183,9 +163,8 @@ export class MosrunProcesses {
       return;
     }
     this.node.log('warn', 'deputy.refused', { file: path, reason: errorMessage(error) });
-    const isOwn = this.pathOf(name) === path;
     removeEntry(path);
-    if (isOwn) this.abandonAll(name);
+    this.abandonAll(name);
   }
 
   /** Forgets a job whose mosrun process has vanished. The job is rejected when it reconnects its streams. */

@@ -91,8 +91,6 @@ export interface LargeImage {
 
 /** A job frozen here while another node restores it. Call exactly one of `thaw` and `discard`. */
 export interface FrozenJob {
-  /** True if the job holds locks visible to other programs. */
-  readonly hasLocks?: boolean;
   /** The images that are too large for an agent's memory, such as that of /dev/shm. Default: none. */
   readonly large?: readonly LargeImage[];
   /** Packed images and dump metadata for `ArrivingJob.restore`, without pages. Some 100 kB. */

@@ -82,9 +82,7 @@ export class MigrationDriver {
       if (message.kind === 'refuse') this.failureReasons.set(from, detail ?? refusalText(from, message.why));
       const verdict = (offered: JobOffer): RefusalReason | undefined => {
         const why =
-          versions === undefined
-            ? 'the source did not send its versions'
-            : versionMismatch(node.versions, versions, offered.job.home === node.self);
+          versions === undefined ? 'the source did not send its versions' : versionMismatch(node.versions, versions);
         this.failureReasons.delete(from);
         if (why === undefined) return options.verdict(from, offered);
         this.failureReasons.set(from, `node ${node.self} cannot take it: ${why}`);
@@ -181,7 +179,7 @@ export class MigrationDriver {
     Promise.resolve(before)
       .then(() =>
         callNode(this.node.link, to, moveCall, {
-          message: toLegacyMessage(message),
+          message,
           versions: features && { ...this.node.versions, features },
           detail,
         }),
@@ -260,11 +258,4 @@ export class MigrationDriver {
     };
     this.background.work(departure.discard().then(done), id);
   }
-}
-
-/** Old agents do not know the reason `slower`, so send `memory`, which a home node admits the same way. */
-function toLegacyMessage(message: MoveMessage): MoveMessage {
-  return message.kind === 'offer' && message.offered.reason === 'slower'
-    ? { ...message, offered: { ...message.offered, reason: 'memory' } }
-    : message;
 }

@@ -3,11 +3,9 @@
 
 import type { Duplex } from 'node:stream';
 import { errorMessage, FarmError } from '../../../../base/errors.ts';
-import { callNode } from '../../../../cluster/link/link.ts';
 import type { StreamPositions } from '../../../../cluster/messages/job-metadata.ts';
 import { initialCompression } from '../../../balancing-rules/adaptive-compression.ts';
 import type { MoveId } from '../../../balancing-rules/handshake.ts';
-import { bootCall } from '../../../messages/locks.ts';
 import {
   type ImagesHead,
   type MoveHeader,
@@ -210,8 +208,6 @@ export class OutgoingMigration {
     this.recordTime('dump');
     if (await hasOutgrownOffer(hosted))
       throw new FarmError('job.immovable', 'it has just started a program, which may use all instructions of this CPU');
-    // An older agent, which would run the job without its locks, rejects this request.
-    if (this.frozen.hasLocks === true) await callNode(node.link, this.options.to, bootCall, {});
     return this.frozen;
   }
 

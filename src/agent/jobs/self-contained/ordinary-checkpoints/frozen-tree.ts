@@ -78,7 +78,7 @@ export class FrozenTree {
     }
     this.sleepers = sleepersOf(this.cgroup.threads(), before);
     for (const one of this.followed()) {
-      if (one.canDetach() && (await setTracing(one, false))) continue;
+      if (await setTracing(one, false)) continue;
       const message = `process ${one.record.pid} is still traced after its stay on another node`;
       throw new FarmError('job.immovable', message, 'try again, or start it with mosrun -A MINUTES');
     }
@@ -122,7 +122,7 @@ export class FrozenTree {
   }
 
   async release(): Promise<void> {
-    for (const one of this.followed()) if (one.canDetach()) await setTracing(one, true);
+    for (const one of this.followed()) await setTracing(one, true);
     const origin = new Cgroup(dirname(this.cgroup.path));
     // Processes that were not frozen yet can fork meanwhile.
     for (let left = this.cgroup.pids(); left.length > 0; left = this.cgroup.pids())

@@ -10,9 +10,11 @@ import {
   type StayEffect,
   type StayEvent,
 } from '../../../../../src/agent/jobs/adoption/stay/rules.ts';
+import { agentProtocol } from '../../../../../src/cluster/protocol.ts';
 
 const now = 1000;
 const away: DeputyStatus = {
+  protocol: agentProtocol,
   attempt: 1,
   phase: 'away',
   hasLeft: true,
@@ -20,7 +22,17 @@ const away: DeputyStatus = {
   isNodeLost: false,
   isFollowed: false,
   isProtected: true,
+  reasonCode: '',
+  needsConsent: false,
+  isEnding: false,
+  checkpoints: 0,
   cpuMs: 100,
+  workMs: 100,
+  lostMs: 0,
+  homeCpuMs: 0,
+  departureCpuMs: 0,
+  frozenMs: 0,
+  delegatedBytes: 0,
   overheadMs: 50,
   trips: 3,
   memory: 0,
@@ -103,14 +115,14 @@ describe('a stay', () => {
     expect(kinds(new Process().leave().move(3, 'cost').see(back, false))).toBe('account judge close returned');
   });
 
-  it('is unprotected only while the process computes elsewhere, also by the word of a deputy of 0.3.0', () => {
+  it('is unprotected only while the process computes elsewhere', () => {
     const after = (changes: Partial<DeputyStatus>) => {
       const one = new Process(2);
-      one.see({ isProtected: undefined, ...changes });
+      one.see({ isProtected: false, ...changes });
       return isUnprotected(one.state.stay);
     };
-    expect([{ isProtected: false }, { isMirrored: false }].map(after)).toEqual([true, true]);
-    const safe = [{ isProtected: true }, { isMirrored: true }, { hasLeft: false }, { isNodeLost: true }, back];
+    expect(after({})).toBe(true);
+    const safe = [{ isProtected: true }, { hasLeft: false }, { isNodeLost: true }, back];
     expect(safe.filter(after)).toEqual([]);
   });
 
