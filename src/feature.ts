@@ -6,7 +6,7 @@ import type { HelpLine } from './cli/help/command-list.ts';
 import type { Bottleneck } from './config/disks/bottleneck.ts';
 import type { Farm } from './config/farm.ts';
 import type { ConfigFeature } from './config/features.ts';
-import type { ServerFacts } from './doctor/doctor.ts';
+import type { ServerFacts } from './doctor/facts.ts';
 import type { Finding } from './doctor/finding.ts';
 import type { FeatureUnits } from './host/systemd/feature-units.ts';
 import type { TaskLoaders } from './host/workers/worker-tasks.ts';
@@ -71,8 +71,10 @@ export interface DoctorContext {
   readonly bottlenecks: readonly Bottleneck[];
 }
 
-/** Returns the feature's findings for `farm doctor`: none if the farm does not use the feature. */
-export type DoctorCheck = (context: DoctorContext) => readonly Finding[] | Promise<readonly Finding[]>;
+/** Returns findings for `farm doctor`: none if the farm does not use what it checks. */
+export type DoctorCheck<Context = DoctorContext> = (
+  context: Context,
+) => readonly Finding[] | Promise<readonly Finding[]>;
 
 /** Throws if a feature forbids this machine to change or serve the farm in `directory`. */
 export async function requireInCharge(features: readonly Feature[], directory: string): Promise<void> {

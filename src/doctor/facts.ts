@@ -17,16 +17,54 @@ import { withServerAccounts } from '../config/users/server-accounts.ts';
 import { readManifest, squashfsFile } from '../image/manifest.ts';
 import { Images } from '../image-store/images.ts';
 import type { FarmStatus } from '../nodes/machines/status.ts';
+import type { OverlayProblem } from '../overlays/farm-overlay.ts';
 import { sampleAddress } from './booting-nodes.ts';
-import { fullSharedPaths } from './disks/shared-space.ts';
-import { readFarmDisks } from './disks/space.ts';
-import type { ServerAccountsFact, ServerFacts } from './doctor.ts';
+import { type FullSharedPath, fullSharedPaths } from './disks/shared-space.ts';
+import { type FarmDisk, readFarmDisks } from './disks/space.ts';
 import type { Finding } from './finding.ts';
-import { parseFilterTables } from './firewall/tables.ts';
+import { type FilterTable, parseFilterTables } from './firewall/tables.ts';
+import type { ImageFacts } from './images/built-images.ts';
 import type { ServerNic } from './network/nic.ts';
-import { tryPorts } from './network/ports.ts';
+import { type TriedPort, tryPorts } from './network/ports.ts';
 import { type FarmActivity, probeNetwork } from './other-dhcp/farm-probe.ts';
 import type { DhcpProbe } from './other-dhcp/offers.ts';
+
+export type ServerAccountsFact =
+  | { readonly kind: 'found'; readonly users: readonly string[]; readonly warnings: readonly string[] }
+  | { readonly kind: 'failed'; readonly why: string; readonly hint: string | undefined };
+
+export interface ServerFacts extends ImageFacts {
+  readonly isRoot: boolean;
+  readonly serving: boolean;
+  /** True if systemd starts this farm's server at every boot. */
+  readonly isServiceEnabled?: boolean;
+  /** Set if the farm runs in a lab and doctor outside it, where the network is not that of the nodes. */
+  readonly runningLab?: { readonly hasServerVm: boolean } | undefined;
+  readonly nics: ReadonlyMap<string, ServerNic>;
+  /** The routes to the nodes, by network name. */
+  readonly routes?: ReadonlyMap<string, Route | undefined>;
+  /** Why farm serve would not start: the files that it cannot use. */
+  readonly startErrors?: readonly Pick<Finding, 'message' | 'hint'>[];
+  /** The ports probed; empty while the server is running. */
+  readonly ports: readonly TriedPort[];
+  /** DHCP servers, keyed by network name. */
+  readonly otherServers: ReadonlyMap<string, DhcpProbe>;
+  /** Undefined if the firewall could not be queried. */
+  readonly firewall: readonly FilterTable[] | undefined;
+  readonly clockSynchronised: boolean | undefined;
+  readonly disks: readonly FarmDisk[];
+  readonly fullSharedPaths: readonly FullSharedPath[];
+  /** Permission bits of the farm's key. */
+  readonly keyMode: number;
+  /**
+   * The accounts that `users_from_server` finds, or the reason why it fails; undefined if farm.yaml has no such key.
+   */
+  readonly serverAccounts: ServerAccountsFact | undefined;
+  /** Overlay files that are unusable for some or all nodes. */
+  readonly overlayFaults: readonly OverlayProblem[];
+  /** ARP table limit; not visible in a network namespace. */
+  readonly maxNeighbours: number | undefined;
+}
 
 const programTimeoutMs = 5000;
 

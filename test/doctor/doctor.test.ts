@@ -4,13 +4,28 @@ import { type AddressInfo, createServer } from 'node:net';
 import { describe, expect, it } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { parseFarm } from '../../src/config/config.ts';
-import type { Node } from '../../src/config/farm.ts';
+import type { Farm, Node } from '../../src/config/farm.ts';
+import { fullSharedPathFinding } from '../../src/doctor/disks/shared-space.ts';
 import type { FarmDisk } from '../../src/doctor/disks/space.ts';
-import { diagnose, type ServerFacts, type TriedPort, wantedPorts } from '../../src/doctor/doctor.ts';
+import { spaceFindings } from '../../src/doctor/disks/space.ts';
+import type { ServerFacts } from '../../src/doctor/facts.ts';
 import type { Finding } from '../../src/doctor/finding.ts';
 import { parseFilterTables } from '../../src/doctor/firewall/tables.ts';
+import { imageFindings } from '../../src/doctor/images/built-images.ts';
+import { optionFindings } from '../../src/doctor/network/dhcp-options.ts';
+import { arpTableFindings, networkFindings, serverFirewallFindings } from '../../src/doctor/network/networks.ts';
 import type { ServerNic } from '../../src/doctor/network/nic.ts';
-import { tryPorts } from '../../src/doctor/network/ports.ts';
+import { portFindings, type TriedPort, tryPorts, wantedPorts } from '../../src/doctor/network/ports.ts';
+import { overlayFindings } from '../../src/doctor/nodes/problems.ts';
+import {
+  clockFinding,
+  keyFinding,
+  privilegeFindings,
+  serverUserFindings,
+  serviceFindings,
+  startFindings,
+} from '../../src/doctor/server/machine.ts';
+import { asyncFindings, nodeCountFindings, warningFindings } from '../../src/doctor/settings.ts';
 import { selectNodes } from '../../src/nodes/select-nodes.ts';
 
 const text = (network = '', rest = ''): string => `name: lab
@@ -64,6 +79,30 @@ const troubles = (findings: readonly Finding[]): readonly string[] =>
   findings
     .filter(({ state }) => state !== 'ok')
     .map(({ state, check, message, hint }) => `${state} ${check}: ${message} -> ${hint ?? ''}`);
+
+/** Runs the checks that read nothing but the farm and the facts. */
+function diagnose(farm: Farm, facts: ServerFacts): readonly Finding[] {
+  return [
+    privilegeFindings(facts),
+    networkFindings(farm, facts),
+    serviceFindings(facts),
+    startFindings(facts),
+    portFindings(facts.ports, facts.serving),
+    serverFirewallFindings(farm, facts),
+    imageFindings(farm, facts),
+    overlayFindings(facts.overlayFaults),
+    nodeCountFindings(farm),
+    warningFindings(farm),
+    optionFindings(farm),
+    arpTableFindings(farm, facts),
+    serverUserFindings(farm, facts),
+    spaceFindings(farm, facts.disks),
+    facts.fullSharedPaths.map(fullSharedPathFinding),
+    asyncFindings(farm),
+    keyFinding(farm, facts),
+    clockFinding(facts),
+  ].flat();
+}
 
 describe('farm doctor', () => {
   it('lists the paths with async, and what a power cut loses with their server', () => {

@@ -48,3 +48,12 @@ function givesIoError(path: string): boolean {
     return hasCode(error, ['EIO']);
   }
 }
+
+export function fullSharedPathFinding({ path, writableBytes }: FullSharedPath): Finding {
+  return {
+    check: 'space',
+    state: 'warn',
+    message: `the disk with shared${path} is nearly full: nodes can write ${Math.floor(writableBytes / 1024 ** 2)} MiB more`,
+    hint: 'free some space there (farm user usage shows who uses it), or lower `reserve` in farm.yaml',
+  };
+}

@@ -5,6 +5,7 @@ import { slowLinkWarning } from '../../cluster/messages/server/report.ts';
 import { foldNames } from '../../config/host-range.ts';
 import type { FarmStatus, StatusProblem } from '../../nodes/machines/status.ts';
 import { disruptionCheck, type NodeStatus, unknownClientCheck } from '../../nodes/machines/status-response.ts';
+import type { OverlayProblem } from '../../overlays/farm-overlay.ts';
 import type { Finding } from '../finding.ts';
 
 export interface NodeFinding extends Finding {
@@ -85,4 +86,13 @@ function problemOf(
     message: 'criu does not run there, so processes migrate, but self-contained jobs and checkpoints are refused',
     hint: 'if you need those, build the image with criu: packages: [criu]',
   };
+}
+
+export function overlayFindings(errors: readonly OverlayProblem[]): readonly Finding[] {
+  return errors.map(({ error, hint, kept }) => ({
+    check: 'overlays',
+    state: 'warn',
+    message: `${error}; nodes get ${kept}`,
+    hint,
+  }));
 }
