@@ -8,22 +8,25 @@ const userIdSchema = z
   .min(0)
   .max(2 ** 32 - 2); // 2^32 - 1 means "no change" to chown(2)
 const accessKeys = {
-  access: z.enum(['rw', 'ro']).default('rw'),
-  squash: z.enum(['none', 'root', 'all']),
+  access: z.enum(['rw', 'ro']).default('rw').meta({ public: true }),
+  squash: z.enum(['none', 'root', 'all']).meta({ public: true }),
   anonuid: userIdSchema.default(overflowId),
   anongid: userIdSchema.default(overflowId),
-  privileged: z.boolean().default(true),
+  privileged: z.boolean().default(true).meta({ public: true }),
 };
 export const rootAccessSchema = z.strictObject({ ...accessKeys, squash: accessKeys.squash.default('none') });
 export const sharedObjectSchema = z.strictObject({
-  path: z.string().superRefine((path, context) => {
-    const problem = sharedPathProblem(path);
-    if (problem !== undefined) context.addIssue({ code: 'custom', message: problem });
-  }),
+  path: z
+    .string()
+    .superRefine((path, context) => {
+      const problem = sharedPathProblem(path);
+      if (problem !== undefined) context.addIssue({ code: 'custom', message: problem });
+    })
+    .meta({ public: true }),
   ...accessKeys,
   squash: accessKeys.squash.default('root'),
-  tags: z.boolean().default(false),
-  async: z.boolean().default(false),
+  tags: z.boolean().default(false).meta({ public: true }),
+  async: z.boolean().default(false).meta({ public: true }),
 });
 /** `/home`, or `{ path: /home, access: ro, ... }`. */
 export const sharedSchema = z

@@ -1,16 +1,12 @@
 // The types Farm, Network, Profile and Node: a checked farm.yaml with all defaults filled in.
 
 import { type Cidr, type Ipv4, ipv4Number, type Mac, prefixMask } from '../base/addresses.ts';
-import type { BootAction, LoaderChoice, LocalBoot } from '../boot/plan.ts';
-import type { Power } from '../power/setting.ts';
 import type { CustomOption, DhcpMode } from '../protocols/dhcp/callbacks.ts';
 import type { Access } from '../protocols/nfs/access.ts';
-import type { Quota } from '../vfs/private/quota.ts';
 import type { TagClient } from '../vfs/tags/tags.ts';
-import type { InterfaceSetting } from './devices/interfaces-schema.ts';
-import type { DiskSetting, MountSetting } from './devices/storage.ts';
 import { bytesText, clientIdText } from './identifiers.ts';
-import type { OpenmosixSetting } from './openmosix-setting.ts';
+import type { InheritedFields } from './inherited-keys.ts';
+import type { PlainFields } from './plain-keys.ts';
 import type { SharedPath } from './shared.ts';
 import type { Group, ServerUsers, UserAccount } from './users/accounts.ts';
 import type { Vars, VarsLayer } from './vars.ts';
@@ -75,40 +71,17 @@ export interface Network {
   readonly options: readonly FarmOption[];
 }
 
-export interface Profile {
+export interface Profile extends InheritedFields {
   readonly name: string;
   /** Names of the profiles that this one inherits from, the nearest first. */
   readonly ancestors: readonly string[];
   /** Tags that all nodes of this profile have, inherited ones included. */
   readonly tags: readonly string[];
-  /** The image's name under `images/`. */
-  readonly image: string;
-  /** Arguments that are added to the kernel command line. */
-  readonly kernelArgs: readonly string[];
-  /** True if root is logged in on the consoles without a password. */
-  readonly consoleLogin: boolean;
-  /** True if nobody switches these nodes off, so that programs may run there without protection. */
-  readonly alwaysOn: boolean;
-  /** Whether the root is mounted by NFS or loaded into memory. */
-  readonly root: 'nfs' | 'ram';
-  /** Present if each boot starts from a clean image, with the paths that it keeps. */
-  readonly forget: { readonly except: readonly string[] } | undefined;
   /** Permissions on the mounted root. */
   readonly rootAccess: Access;
   /** Directories shared among the nodes of all profiles that list the same path. */
   readonly shared: readonly SharedPath[];
-  readonly loader: LoaderChoice;
-  /** Default boot action. */
-  readonly boot: BootAction;
-  readonly localBoot: LocalBoot;
-  readonly quota: Quota;
-  /** Power control method. */
-  readonly power: Power;
-  readonly openmosix: OpenmosixSetting;
-  readonly interfaces: readonly InterfaceSetting[];
-  readonly mounts: readonly MountSetting[];
-  readonly disks: readonly DiskSetting[];
-  /** Where each value above was set, by farm.yaml key: `node n1`, `profile gpu` or `default`. */
+  /** Where each inherited value was set, by farm.yaml key: `node n1`, `profile gpu` or `default`. */
   readonly origins: Readonly<Record<string, string>>;
   readonly options: readonly FarmOption[];
 }
@@ -168,14 +141,9 @@ export interface Tls {
 export const nfsProcessesMax = 64;
 
 /** Features add their fields to this type and to `Network`, in their own directories. */
-export interface Farm {
+export interface Farm extends PlainFields {
   readonly directory: string;
   readonly name: string;
-  /** The DNS domain; empty if there is none. */
-  readonly domain: string;
-  readonly httpPort: number;
-  /** Whether `loader: auto` tries shim. */
-  readonly autoShim: boolean;
   /** Certificate, key and port of HTTPS; undefined if there is HTTP only. */
   readonly tls: Tls | undefined;
   /** Server group whose members may use passwords in the web UI; undefined for tokens only. */
@@ -202,16 +170,12 @@ export interface Farm {
   readonly undecided?: ConfigWarning;
   /** Bytes that private trees leave free on the server's disk. */
   readonly reserve: number;
-  /** Public keys authorized for root on nodes, in authorized_keys format. */
-  readonly sshKeys: readonly string[];
   /** True if users log in from node to node without a password. */
   readonly sshBetweenNodes: boolean;
   /** Accounts present on every node, sorted by uid. */
   readonly users: readonly UserAccount[];
   /** True if nodes also take users from a directory service. */
   readonly hasOtherUsers?: boolean;
-  /** Default user quota per shared path, in bytes; undefined or infinite means unlimited. */
-  readonly userQuota: number | undefined;
   readonly groups: readonly Group[];
   /** Selects server accounts to replicate to all nodes. */
   readonly usersFromServer: ServerUsers | undefined;
@@ -227,6 +191,8 @@ export interface Farm {
   readonly profiles: readonly Profile[];
   /** Nodes, sorted by id. */
   readonly nodes: readonly Node[];
+  /** The values of the keys that need a restart of the server, by key. */
+  readonly startupSettings: Readonly<Record<string, unknown>>;
   /** Warnings about the spelling of MAC addresses, which `nodes` no longer shows. */
   readonly shortMacs?: readonly ConfigWarning[];
 }

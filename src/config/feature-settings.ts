@@ -87,11 +87,6 @@ export interface FeatureSettings<
   readonly groupKeys?: GroupKeys;
   /** The schemas of the maps below its keys, by path, from which a mistyped key gets a suggestion. */
   readonly maps?: Readonly<Record<string, z.ZodObject>>;
-  /**
-   * The keys whose values `farm report` may show in public, as paths such as `networks.*.internet`. It leaves out the
-   * values of all others.
-   */
-  readonly reportedKeys?: readonly string[];
   /** Returns the fields that the feature adds to `Farm` (by `declare module`), or changes there. */
   toFarm?(config: Config<Keys, UserKeys, GroupKeys>, farm: Farm): Partial<Farm>;
   /** Does the same for each network, before `toFarm`. */
@@ -104,7 +99,7 @@ export interface FeatureSettings<
   templateValues?(farm: Farm, secret: Buffer): object;
   /** Returns the files and directories of the farm's overlay that no node gets, such as `etc/sssd`. */
   serverOnlyPaths?(farm: Farm): readonly string[];
-  /** Returns, by key, the values that a running server cannot follow. It asks for a restart if one changes. */
+  /** Returns, by key, values for whose change the server asks for a restart. For a whole key, use `needsRestart`. */
   startupValues?(farm: Farm): Readonly<Record<string, unknown>>;
   /** Returns the server's ports that the firewall must open to a network. */
   ports?(farm: Farm, network: Network): readonly Port[];

@@ -1,39 +1,17 @@
-// Resolves inheritance between profiles and nodes. The most specific value wins.
-import type * as z from 'zod';
 import type { ValidationIssue } from '../base/validation-errors.ts';
 import { didYouMean as meant } from '../base/validation-errors.ts';
-import { inheritedPower } from '../power/setting.ts';
 import type { Access } from '../protocols/nfs/access.ts';
-import { type Quota, unlimited } from '../vfs/private/quota.ts';
 import { rootAccessSchema } from './access-setting.ts';
-import { inheritedEntries } from './devices/named-entries.ts';
 import type { FarmOption, Profile } from './farm.ts';
 import { featureSettings } from './features.ts';
-import { inheritedOpenmosix } from './openmosix-setting.ts';
-import type { bootSchema, FarmConfig } from './schema.ts';
+import { type BootText, type InheritedFields, inheritedFields, inheritedKeyNames } from './inherited-keys.ts';
+import type { FarmConfig } from './schema.ts';
 import { sharedOwner } from './shared.ts';
 
-type BootText = z.output<typeof bootSchema>;
 type ProfileText = FarmConfig['profiles'][string];
 
+/** The maps whose entries each have an origin. */
 const namedKeys = ['interfaces', 'mounts', 'disks'] as const;
-/** The parts of these keys are inherited separately. */
-const mergedKeys = ['quota', 'power', 'openmosix', ...namedKeys] as const;
-
-/** Defaults for keys set by neither the node nor its profiles. */
-const defaults = {
-  image: 'debian-13',
-  kernel_args: [],
-  console_login: false,
-  always_on: false,
-  root: 'nfs',
-  forget: false,
-  loader: 'auto',
-  boot: 'default',
-  local_boot: 'firmware',
-} as const satisfies Required<Omit<BootText, (typeof mergedKeys)[number]>>;
-
-const bootKeys = [...mergedKeys, ...(Object.keys(defaults) as (keyof typeof defaults)[])] as const;
 
 /** The keys set directly on one profile or node. */
 interface Layer {
@@ -125,7 +103,7 @@ function accessOf({ access, ...rest }: NonNullable<ProfileText['root_access']>):
 
 /** Applies a node's overrides to its profile; returns the same object if there are none. */
 export function profileFor(node: string, text: BootText, profile: Profile, texts: FarmConfig['profiles']): Profile {
-  if (bootKeys.every((key) => text[key] === undefined)) return profile;
+  if (inheritedKeyNames.every((key) => text[key] === undefined)) return profile;
   const layers = [profile.name, ...profile.ancestors].flatMap((name) => {
     const each = texts[name];
     return each === undefined ? [] : [{ where: `profile ${name}`, text: each }];
@@ -133,63 +111,13 @@ export function profileFor(node: string, text: BootText, profile: Profile, texts
   return { ...profile, ...valuesOf([{ where: `node ${node}`, text }, ...layers]) };
 }
 
-type Values = Omit<Profile, 'name' | 'ancestors' | 'tags' | 'options' | 'shared' | 'rootAccess'>;
-
-function valuesOf(layers: readonly Layer[]): Values {
+function valuesOf(layers: readonly Layer[]): InheritedFields & Pick<Profile, 'origins'> {
   const origins: Record<string, string> = {};
-  const resolveKey = <Key extends keyof BootText>(key: Key): NonNullable<BootText[Key]> | undefined => {
-    const layer = layers.find(({ text }) => text[key] !== undefined);
-    origins[key] = layer?.where ?? 'default';
-    return layer?.text[key] ?? undefined;
-  };
-  const image = resolveKey('image') ?? defaults.image;
-  const kernelArgs = resolveKey('kernel_args') ?? defaults.kernel_args;
-  const consoleLogin = resolveKey('console_login') ?? defaults.console_login;
-  const alwaysOn = resolveKey('always_on') ?? defaults.always_on;
-  const root = resolveKey('root') ?? defaults.root;
-  const forget = forgetOf(resolveKey('forget'));
-  const loader = resolveKey('loader') ?? defaults.loader;
-  const boot = resolveKey('boot') ?? defaults.boot;
-  const localBoot = resolveKey('local_boot') ?? defaults.local_boot;
-  for (const key of mergedKeys) resolveKey(key);
-  const quota: Quota = {
-    bytes: quotaField(layers, 'bytes') ?? unlimited.bytes,
-    objects: quotaField(layers, 'objects') ?? unlimited.objects,
-  };
-  const power = inheritedPower(layers.flatMap(({ text }) => text.power ?? []));
-  const openmosix = inheritedOpenmosix(layers.flatMap(({ text }) => text.openmosix ?? []));
+  for (const key of inheritedKeyNames)
+    origins[key] = layers.find(({ text }) => text[key] !== undefined)?.where ?? 'default';
   for (const { where, text } of layers)
     for (const key of namedKeys) for (const name of Object.keys(text[key] ?? {})) origins[`${key}.${name}`] ??= where;
-  const devices = {
-    interfaces: inheritedEntries(layers.map(({ text }) => text.interfaces)),
-    mounts: inheritedEntries(layers.map(({ text }) => text.mounts)),
-    disks: inheritedEntries(layers.map(({ text }) => text.disks)),
-  };
-  return {
-    image,
-    kernelArgs,
-    consoleLogin,
-    alwaysOn,
-    root,
-    forget,
-    loader,
-    boot,
-    localBoot,
-    quota,
-    power,
-    openmosix,
-    ...devices,
-    origins,
-  };
-}
-
-function forgetOf(text: BootText['forget'] = defaults.forget): Profile['forget'] {
-  return text === true ? { except: [] } : text || undefined;
-}
-
-/** Each quota field is inherited separately. */
-function quotaField(layers: readonly Layer[], key: keyof Quota): number | undefined {
-  return layers.find(({ text }) => text.quota?.[key] !== undefined)?.text.quota?.[key];
+  return { ...inheritedFields(layers.map(({ text }) => text)), origins };
 }
 
 /** Returns the most specific DHCP option for each code. */

@@ -4,9 +4,9 @@ import { hoursPattern, maxAwayMinutes } from '../cluster/formats/openmosix-confi
 
 /** The schema of `openmosix:`. Each value is inherited separately. */
 export const openmosixSchema = z.strictObject({
-  migrate: z.boolean().optional(),
-  block: z.boolean().optional(),
-  mfs: z.boolean().optional(),
+  migrate: z.boolean().optional().meta({ public: true }),
+  block: z.boolean().optional().meta({ public: true }),
+  mfs: z.boolean().optional().meta({ public: true }),
   /** /mfs cache lifetime in seconds. */
   mfs_cache: z.int().min(0).max(60).optional(),
   /** CPU speed; a 1 GHz Pentium III is 10000. */
@@ -16,9 +16,9 @@ export const openmosixSchema = z.strictObject({
     .max(2 ** 32 - 1)
     .optional(),
   gateways: z.int().min(0).max(2).optional(),
-  discover: z.boolean().optional(),
-  home_lost: z.enum(['kill', 'restart']).optional(),
-  adopt: z.enum(['users', 'all', 'off']).optional(),
+  discover: z.boolean().optional().meta({ public: true }),
+  home_lost: z.enum(['kill', 'restart']).optional().meta({ public: true }),
+  adopt: z.enum(['users', 'all', 'off']).optional().meta({ public: true }),
   /** Whether, or during which hours, console activity expels guests. */
   people_first: z
     .custom<boolean | string>(
@@ -27,7 +27,8 @@ export const openmosixSchema = z.strictObject({
         message: 'write true, false, or hours such as 07:30-16:00',
       },
     )
-    .optional(),
+    .optional()
+    .meta({ public: true }),
   /** Minutes without keyboard or mouse input before the console is idle. */
   away_after: z.int().min(1).max(maxAwayMinutes).optional(),
 });

@@ -1,17 +1,19 @@
 // The schema of farm.yaml: type, default and error message of the core's keys, joined with those of the features.
+// plain-keys.ts and inherited-keys.ts have the keys from which the fields of `Farm` and `Profile` follow by themselves.
 // docs/reference/farm.yaml.md describes the keys.
+//
+// A key's schema may also say `.meta({ public: true })`, so that `farm report` shows its value, and at the top level
+// `.meta({ needsRestart: true })`, if the server reads it only when it starts.
 
 import * as z from 'zod';
 import { type Ipv4, ipv4Number, parseCidr, parseIpv4 } from '../base/addresses.ts';
 import { FarmError } from '../base/errors.ts';
 import { didYouMean } from '../base/validation-errors.ts';
-import type { LoaderChoice } from '../boot/plan.ts';
-import { powerSchema, powerSchemasByPath } from '../power/setting.ts';
+import { powerSchemasByPath } from '../power/setting.ts';
 import { optionNames, parseCustomOption } from '../protocols/dhcp/custom-options.ts';
 import { rootAccessSchema, sharedObjectSchema, sharedSchema } from './access-setting.ts';
-import { bootActions } from './actions.ts';
-import { interfaceSchema, interfacesSchema, routeSchema } from './devices/interfaces-schema.ts';
-import { diskSchema, disksSchema, mountSchema, mountsSchema } from './devices/storage.ts';
+import { interfaceSchema, routeSchema } from './devices/interfaces-schema.ts';
+import { diskSchema, mountSchema } from './devices/storage.ts';
 import {
   type FarmOption,
   hostLabelPattern,
@@ -23,20 +25,13 @@ import {
 import type { FeatureSettings } from './feature-settings.ts';
 import { featureSettings, mergeDistinct } from './features.ts';
 import { parseClientId, parseRelayId, parseUuid } from './identifiers.ts';
-import { kernelArgsSchema } from './kernel-args.ts';
+import { bootSchema, quotaObjectSchema } from './inherited-keys.ts';
 import { macsSchema } from './macs-schema.ts';
 import { nicSchema } from './nic-schema.ts';
 import { openmosixSchema } from './openmosix-setting.ts';
+import { plainKeys, portSchema } from './plain-keys.ts';
 import { maxDurationSeconds, parseDuration, sizeSchema } from './quantities.ts';
-import {
-  accountsSchema,
-  groupSchema,
-  groupsSchema,
-  sshKeySchema,
-  userQuotaSchema,
-  userSchema,
-  usersSchema,
-} from './users/accounts.ts';
+import { accountsSchema, groupSchema, groupsSchema, userSchema, usersSchema } from './users/accounts.ts';
 import { serverUsersObjectSchema, serverUsersSchema } from './users/server-accounts.ts';
 import { varsSchema } from './vars.ts';
 
@@ -48,7 +43,6 @@ function issue(context: z.RefinementCtx, expected: string): never {
 const nameSchema = z
   .string()
   .regex(hostLabelPattern, 'expected a host name: letters, digits and inner hyphens, at most 63');
-const portSchema = z.int().min(1).max(65_535);
 const addressSchema = z
   .string()
   .transform((text, context) => parseIpv4(text) ?? issue(context, 'an IPv4 address such as 10.11.0.7'));
@@ -129,10 +123,10 @@ function readOption(name: string, value: unknown, context: z.RefinementCtx): Far
 }
 
 const unknownObjectSchema = z.strictObject({
-  policy: z.enum(['ignore', 'lease', 'register']),
-  limit: z.int().min(1).max(65_535).optional(),
-  window: durationSchema.optional(),
-  profile: z.string().optional(),
+  policy: z.enum(['ignore', 'lease', 'register']).meta({ public: true }),
+  limit: z.int().min(1).max(65_535).optional().meta({ public: true }),
+  window: durationSchema.optional().meta({ public: true }),
+  profile: z.string().optional().meta({ public: true }),
 });
 /** `lease`, or `{ policy: register, limit: 32, ... }`. */
 const unknownSchema = z
@@ -147,29 +141,19 @@ const unknownSchema = z
   });
 
 const networkSchema = z.strictObject({
-  interface: nicSchema.optional(),
-  via: z.string().optional(),
-  address: cidrSchema,
-  range: rangeSchema.optional(),
-  dynamic: rangeSchema.optional(),
-  router: addressSchema.optional(),
-  name_servers: z.array(addressSchema).default([]),
-  lease_time: durationSchema.optional(),
-  unknown: unknownSchema.optional(),
-  dhcp: z.enum(['full', 'proxy', 'off']).default('full'),
-  check_mac: z.boolean().default(true),
+  interface: nicSchema.optional().meta({ public: true }),
+  via: z.string().optional().meta({ public: true }),
+  address: cidrSchema.meta({ public: true }),
+  range: rangeSchema.optional().meta({ public: true }),
+  dynamic: rangeSchema.optional().meta({ public: true }),
+  router: addressSchema.optional().meta({ public: true }),
+  name_servers: z.array(addressSchema).default([]).meta({ public: true }),
+  lease_time: durationSchema.optional().meta({ public: true }),
+  unknown: unknownSchema.optional().meta({ public: true }),
+  dhcp: z.enum(['full', 'proxy', 'off']).default('full').meta({ public: true }),
+  check_mac: z.boolean().default(true).meta({ public: true }),
   options: optionsSchema,
 });
-
-const loaderSchema = z.enum([
-  'auto',
-  'ipxe',
-  'ipxe-snp',
-  'pxelinux',
-  'grub',
-  'shim',
-  'nbi',
-] satisfies readonly LoaderChoice[]);
 
 export const tagNamePattern = /^[a-z0-9][a-z0-9._-]{0,62}$/i;
 
@@ -182,47 +166,11 @@ const tagsSchema = z
   .default([])
   .transform((tags): readonly string[] => [...new Set(tags)]);
 
-const quotaObjectSchema = z.strictObject({ bytes: sizeSchema.optional(), objects: z.int().min(1).optional() });
-/** `2g`, or `{ bytes: 2g, objects: 100000 }`. */
-const quotaSchema = z
-  .preprocess((value) => (typeof value === 'object' ? value : { bytes: value }), quotaObjectSchema)
-  .meta({ shortForm: { type: ['string', 'number'] } });
-
-const keptPathSchema = z
-  .string()
-  .regex(/^(\/(?!\.\.?(\/|$))[^/*?\0]+)+\/?$/, 'expected an absolute path without wildcards, such as /var/log');
-/** `true`, or `{ except: [/var/log] }`. */
-const forgetSchema = z.union([z.boolean(), z.strictObject({ except: z.array(keptPathSchema) })], {
-  error: 'expected true, false, or the paths to keep, such as { except: [/var/log] }',
-});
-
-/** Profile keys that a node may override. Defaults are in inherit.ts. */
-export const bootSchema = z.strictObject({
-  image: z
-    .string()
-    .regex(/^[a-z0-9][a-z0-9._-]*$/, 'expected an image name such as debian-13')
-    .optional(),
-  kernel_args: kernelArgsSchema.optional(),
-  console_login: z.boolean().optional(),
-  always_on: z.boolean().optional(),
-  root: z.enum(['nfs', 'ram']).optional(),
-  forget: forgetSchema.optional(),
-  loader: loaderSchema.optional(),
-  boot: z.enum(bootActions).optional(),
-  local_boot: z.enum(['firmware', 'loader']).optional(),
-  quota: quotaSchema.optional(),
-  power: powerSchema.optional(),
-  openmosix: openmosixSchema.optional(),
-  interfaces: interfacesSchema.optional(),
-  mounts: mountsSchema.optional(),
-  disks: disksSchema.optional(),
-});
-
 const profileSchema = z.strictObject({
   ...bootSchema.shape,
-  inherit: z.string().optional(),
+  inherit: z.string().optional().meta({ public: true }),
   root_access: rootAccessSchema.optional(),
-  shared: z.array(sharedSchema).optional(),
+  shared: z.array(sharedSchema).optional().meta({ public: true }),
   tags: tagsSchema,
   vars: varsSchema.optional(),
   options: optionsSchema,
@@ -249,13 +197,13 @@ export const idMax = 65_535;
 
 export const nodeSchema = z.strictObject({
   ...bootSchema.shape,
-  id: z.int().min(1).max(idMax),
-  mac: macsSchema.optional(),
+  id: z.int().min(1).max(idMax).meta({ public: true }),
+  mac: macsSchema.optional().meta({ public: true }),
   client_id: clientIdSchema.optional(),
   uuid: uuidSchema.optional(),
   relay_port: relayPortSchema.optional(),
-  ip: addressSchema,
-  profile: z.string().default('default'),
+  ip: addressSchema.meta({ public: true }),
+  profile: z.string().default('default').meta({ public: true }),
   tags: tagsSchema,
   vars: varsSchema.optional(),
   options: optionsSchema,
@@ -265,7 +213,7 @@ const tlsSchema = z
   .strictObject({
     certificate: z.string().min(1).optional(),
     key: z.string().min(1).optional(),
-    port: portSchema.default(443),
+    port: portSchema.default(443).meta({ public: true }),
   })
   .refine(
     ({ certificate, key }) => (certificate === undefined) === (key === undefined),
@@ -281,11 +229,11 @@ const viewerSchema = z
   );
 const pageSchema = z.strictObject({ group: z.string().min(1).optional(), viewers: z.array(viewerSchema).optional() });
 const tftpSchema = z.strictObject({
-  single_port: z.boolean().default(false),
+  single_port: z.boolean().default(false).meta({ public: true }),
   // RFC 2348 allows 8 to 65464. By default, blocks fit the interface's MTU.
-  largest_block: z.int().min(512).max(65_464).optional(),
+  largest_block: z.int().min(512).max(65_464).optional().meta({ public: true }),
 });
-const nfsSchema = z.strictObject({ processes: z.int().min(1).max(nfsProcessesMax).optional() });
+const nfsSchema = z.strictObject({ processes: z.int().min(1).max(nfsProcessesMax).optional().meta({ public: true }) });
 const uploadSchema = z.strictObject({ limit: sizeSchema.default(1024 ** 3), replace: z.boolean().optional() });
 
 /** An entry of `tags:`. Declaring a tag is optional. */
@@ -309,31 +257,27 @@ function profilesSchema<Value extends z.ZodType>(profile: Value) {
 
 const coreSchema = z.strictObject({
   name: nameSchema,
-  domain: z
-    .string()
-    .regex(/^([a-z0-9-]{1,63}(\.[a-z0-9-]{1,63})*)?$/i, 'expected a domain name such as farm.lan')
-    .default(''),
-  http_port: portSchema.default(80),
-  auto_shim: z.boolean().default(false),
+  ...plainKeys,
   local_boot: bootSchema.shape.local_boot,
-  lease_time: durationSchema.default(43_200),
-  unknown: unknownSchema.default({ policy: 'ignore' }),
+  lease_time: durationSchema.default(43_200).meta({ public: true }),
+  unknown: unknownSchema.default({ policy: 'ignore' }).meta({ public: true }),
   options: optionsSchema,
-  tls: tlsSchema.optional(),
+  tls: tlsSchema.optional().meta({ needsRestart: true }),
   page: pageSchema.optional(),
-  tftp: tftpSchema.default({ single_port: false }),
-  nfs: nfsSchema.default({}),
+  tftp: tftpSchema.default({ single_port: false }).meta({ needsRestart: true }),
+  nfs: nfsSchema.default({}).meta({ needsRestart: true }),
   upload: uploadSchema.optional(),
-  reserve: z.union([z.literal(0), sizeSchema]).optional(),
-  ssh_keys: z.array(sshKeySchema).default([]),
-  ssh_between_nodes: z.boolean().optional(),
+  reserve: z
+    .union([z.literal(0), sizeSchema])
+    .optional()
+    .meta({ public: true }),
+  ssh_between_nodes: z.boolean().optional().meta({ public: true }),
   vars: varsSchema.optional(),
   tags: z
     .record(tagSchema, tagSettingsSchema)
     .nullish()
     .transform((tags) => tags ?? {}),
   users: usersSchema,
-  user_quota: userQuotaSchema.optional(),
   groups: groupsSchema,
   users_from_server: serverUsersSchema.optional(),
   networks: networksSchema(networkSchema),
@@ -447,6 +391,14 @@ export function keysAt(path: readonly PropertyKey[]): readonly string[] {
   const isName = (index: number): boolean => namedMaps[index - 1]?.includes(String(path[index - 1])) === true;
   const pattern = path.map((key, index) => (isName(index) || typeof key === 'number' ? '*' : String(key))).join('.');
   return Object.keys(farmSchemas().byPath[pattern]?.shape ?? {});
+}
+
+/** Returns the top-level keys that the server reads only when it starts, with their values. */
+export function startupSettings(config: Readonly<Record<string, unknown>>): Readonly<Record<string, unknown>> {
+  const keys = Object.entries(farmSchemas().byPath['']?.shape ?? {});
+  return Object.fromEntries(
+    keys.flatMap(([key, schema]) => (schema.meta()?.['needsRestart'] === true ? [[key, config[key]]] : [])),
+  );
 }
 
 /** Returns the identities of a node of farm.yaml. */

@@ -21,6 +21,7 @@ import { ownCertificate } from './directory.ts';
 import { type Farm, type Network, type Node, type Profile, serverName, type UnknownPolicy } from './farm.ts';
 import { featureSettings } from './features.ts';
 import { profileFor, resolveProfiles, withFarmDefaults } from './inherit.ts';
+import { plainFields } from './plain-keys.ts';
 import { networkFinder } from './registry.ts';
 import {
   type FarmConfig,
@@ -29,6 +30,7 @@ import {
   keysAt,
   type NetworkConfig,
   type NodeConfig,
+  startupSettings,
   type UnknownPolicyConfig,
 } from './schema.ts';
 import { sharedPathErrors } from './shared.ts';
@@ -81,9 +83,7 @@ export function validateFarm(
   const core: Partial<Farm> = {
     directory,
     name: data.name,
-    domain: data.domain,
-    httpPort: data.http_port,
-    autoShim: data.auto_shim,
+    ...plainFields(data),
     tls:
       tls === undefined ? undefined : { certificate: pemPath(tls.certificate), key: pemPath(tls.key), port: tls.port },
     pageGroup: data.page?.group,
@@ -96,10 +96,8 @@ export function validateFarm(
         : { limitBytes: upload.limit, replace: upload.replace ?? true, keepsEarlier: upload.replace === undefined },
     trust: openTrust.name,
     reserve: data.reserve ?? defaultReserveBytes,
-    sshKeys: data.ssh_keys,
     sshBetweenNodes: data.ssh_between_nodes ?? true,
     users,
-    userQuota: data.user_quota,
     groups,
     usersFromServer: data.users_from_server,
     leaseSeconds: data.lease_time,
@@ -109,6 +107,7 @@ export function validateFarm(
     networks,
     profiles,
     nodes,
+    startupSettings: startupSettings(data),
     shortMacs: shortMacWarnings(writtenMacs(value)),
   };
   // The farm has all its fields only when every feature has added its own.

@@ -360,13 +360,10 @@ export function listensForDhcp({ name, dhcp }: Network, networks: readonly Netwo
 
 /** Returns the settings that require a restart when changed, by the name that the log gives them. */
 function startupValues(farm: Farm): Readonly<Record<string, unknown>> {
-  const { networks, httpPort, tls, tftp, nfs } = farm;
+  const { networks, startupSettings } = farm;
   const direct = networks.filter(({ link }) => link.kind === 'direct');
   const core = {
-    http_port: httpPort,
-    tls,
-    tftp,
-    nfs: nfs.processes,
+    ...startupSettings,
     "a network's interface, address or dhcp": direct.map((network) => [
       network.link.interface,
       network.server,

@@ -23,7 +23,7 @@ const ipmiSchema = z.strictObject({
   ...bmcKeys,
   privilege: z.enum(privileges).optional(),
   /** Number of the cipher suite. Suite 0 checks no password. */
-  cipher: z.int().min(1).max(17).optional(),
+  cipher: z.int().min(1).max(17).optional().meta({ public: true }),
 });
 const redfishSchema = z.strictObject({
   ...bmcKeys,
@@ -32,7 +32,7 @@ const redfishSchema = z.strictObject({
     .regex(/^[\w.~-]{1,64}$/, 'expected the Id of a computer system, such as "1"')
     .optional(),
   ca: z.string().min(1).optional(),
-  insecure: z.boolean().optional(),
+  insecure: z.boolean().optional().meta({ public: true }),
 });
 
 const powerObjectSchema = z.strictObject({

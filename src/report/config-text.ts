@@ -1,89 +1,43 @@
-// Prints farm.yaml for a report. It is rebuilt from the parsed values, so it has no comments, and only the keys that
-// are listed here or by a feature keep their values. The file need not be valid.
+// Prints farm.yaml for a report. It is rebuilt from the parsed values, so it has no comments, and only the keys whose
+// schema says `public` keep their values. The file need not be valid.
 import { Document, isMap, isPair, isScalar, visit } from 'yaml';
-import { featureSettings } from '../config/features.ts';
-import { keysAt } from '../config/schema.ts';
+import * as z from 'zod';
+import { farmSchemas, keysAt } from '../config/schema.ts';
 import { optionNames } from '../protocols/dhcp/custom-options.ts';
 import { removed, type TextFilter } from './text-filter.ts';
 
-/** Each of these lists has paths of keys. `*` stands for a name or a place in a list. */
-const unknownKeys = ['unknown', 'unknown.policy', 'unknown.limit', 'unknown.window', 'unknown.profile'];
-const accessKeys = ['access', 'squash', 'privileged'];
-
-const farmKeys = [
-  'http_port',
-  'auto_shim',
-  'local_boot',
-  'lease_time',
-  'tls.port',
-  'tftp.single_port',
-  'tftp.largest_block',
-  'nfs.processes',
-  'reserve',
-  'user_quota',
-  'ssh_between_nodes',
-  ...unknownKeys,
-];
-
-const networkKeys = [
-  'interface',
-  'via',
-  'address',
-  'range',
-  'dynamic',
-  'router',
-  'name_servers.*',
-  'lease_time',
-  'dhcp',
-  'check_mac',
-  ...unknownKeys,
-];
-
-/** The keys of both profiles and nodes. */
-const bootKeys = [
-  'image',
-  'kernel_args.*',
-  'console_login',
-  'always_on',
-  'root',
-  'forget',
-  'loader',
-  'boot',
-  'local_boot',
-  'quota',
-  'quota.bytes',
-  'quota.objects',
-  'power',
-  'power.ipmi.cipher',
-  'power.redfish.insecure',
-  ...['migrate', 'block', 'mfs', 'discover', 'home_lost', 'adopt', 'people_first'].map((key) => `openmosix.${key}`),
-  ...['nic', 'bond', 'ports.*', 'vlan', 'infiniband', 'range', 'address', 'mtu'].map((key) => `interfaces.*.${key}`),
-  'mounts.*.type',
-  'disks.*.format',
-  'disks.*.swap',
-];
-
-const profileKeys = [
-  ...bootKeys,
-  'inherit',
-  'shared.*',
-  'shared.*.path',
-  'shared.*.tags',
-  'shared.*.async',
-  ...accessKeys.flatMap((key) => [`shared.*.${key}`, `root_access.${key}`]),
-];
-
-const nodeKeys = [...bootKeys, 'id', 'mac', 'mac.*', 'ip', 'profile'];
-
-/** Returns the paths of all keys whose values a report may have. */
+/** Returns the paths of all keys whose values a report may have. `*` stands for a name or a place in a list. */
 export function reportedKeys(): readonly string[] {
-  return [
-    ...farmKeys,
-    ...networkKeys.map((key) => `networks.*.${key}`),
-    ...profileKeys.map((key) => `profiles.*.${key}`),
-    ...nodeKeys.map((key) => `nodes.*.${key}`),
-    ...featureSettings().flatMap((settings) => settings.reportedKeys ?? []),
-  ];
+  return publicPaths(farmSchemas().farm, [], false);
+}
+
+/** A public list has public items. A public map has only its short form public, since each key decides for itself. */
+function publicPaths(schema: z.core.$ZodType, path: readonly string[], isInPublic: boolean): readonly string[] {
+  const isPublic = isInPublic || z.globalRegistry.get(schema)?.['public'] === true;
+  const own = isPublic ? [path.join('.')] : [];
+  const { def } = (schema as z.core.$ZodTypes)._zod;
+  switch (def.type) {
+    case 'object':
+      return [
+        ...own,
+        ...Object.entries(def.shape).flatMap(([key, value]) => publicPaths(value, [...path, key], false)),
+      ];
+    case 'record':
+      return publicPaths(def.valueType, [...path, '*'], false);
+    case 'array':
+      return publicPaths(def.element, [...path, '*'], isPublic);
+    case 'union':
+      return def.options.flatMap((option) => publicPaths(option, path, isPublic));
+    case 'pipe':
+      return [def.in, def.out].flatMap((side) =>
+        side._zod.def.type === 'transform' ? [] : publicPaths(side, path, isPublic),
+      );
+    case 'unknown':
+      // A function checks such a value, which may be a list, as `mac` is.
+      return own.flatMap((key) => [key, `${key}.*`]);
+    default:
+      return 'innerType' in def ? publicPaths(def.innerType, path, isPublic) : own;
+  }
 }
 
 /** The kernel arguments that concern hardware. Any other may pass a secret to a program. */
@@ -130,7 +84,7 @@ export function configText(config: Readonly<Record<string, unknown>>, filter: Te
 class ConfigFilter {
   private readonly filter: TextFilter;
   private readonly keys = new Set(reportedKeys());
-  /** The maps and lists on the way to a listed key. */
+  /** The maps and lists on the way to a public key. */
   private readonly parents = new Set(
     [...this.keys].flatMap((key) => key.split('.').map((_, length, parts) => parts.slice(0, length).join('.'))),
   );
@@ -139,7 +93,7 @@ class ConfigFilter {
     this.filter = filter;
   }
 
-  /** `pattern` is `path` in the notation of the lists. */
+  /** `pattern` is `path` in the notation of `reportedKeys`. */
   value(value: unknown, path: readonly (string | number)[], pattern: string): unknown {
     if (value === null) return null;
     if (typeof value !== 'object') return this.keys.has(pattern) ? this.scalar(value, pattern) : leftOut;

@@ -15,12 +15,9 @@ it('a key that is not listed keeps no value, even a harmless one', () => {
   expect(configText({ http_port: 12345 }, filter)).toBe('http_port: 12345\n');
 });
 
-it('every listed key is one of farm.yaml', () => {
-  const unknown = reportedKeys().filter((key) => {
-    const path = key.split('.').map((part, index, all) => (all[index - 1] === 'shared' && part === '*' ? 0 : part));
-    return path.some((part, index) => part !== '*' && part !== 0 && !keysAt(path.slice(0, index)).includes(part));
-  });
-  expect(unknown).toEqual([]);
+it('a public map shows only its public keys, and a schema that two keys share is public only where it says so', () => {
+  const node = { ip: 11, relay_port: { relay: 12 }, power: { ipmi: { cipher: 13, user: 14 } } };
+  expect(configText({ nodes: { n1: node } }, filter).match(/\b1\d\b/g)).toEqual(['11', '13']);
 });
 
 it('the manual names every allowed key, kernel argument, event and field', () => {

@@ -7,7 +7,7 @@ import { interfaceAddress } from '../../config/devices/interfaces.ts';
 import { identityText, macsOf, type Node } from '../../config/farm.ts';
 import { foldNames } from '../../config/host-range.ts';
 import { clientIdText } from '../../config/identifiers.ts';
-import { openmosixLines } from '../../config/openmosix-setting.ts';
+import { shownValues } from '../../config/inherited-keys.ts';
 import { mergeVars } from '../../config/vars.ts';
 import { chosenNodes, chosenOrAllNodes, type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
 import { farmDirectory } from '../options.ts';
@@ -83,19 +83,6 @@ function valuesOf(node: Node): readonly Value[] {
   const own = `node ${name}`;
   const ownValue = (key: string, value: unknown): readonly Value[] =>
     value === undefined ? [] : [{ key, value, from: own }];
-  const booted = {
-    image: profile.image,
-    root: profile.root,
-    ...(profile.forget === undefined ? {} : { forget: profile.forget.except.length === 0 || profile.forget }),
-    loader: profile.loader,
-    boot: profile.boot,
-    ...(profile.localBoot === 'loader' ? { local_boot: 'loader' } : {}),
-    kernel_args: profile.kernelArgs,
-    console_login: profile.consoleLogin,
-    ...(profile.alwaysOn ? { always_on: true } : {}),
-    power: profile.power.kind,
-    openmosix: openmosixLines(profile.openmosix).map(({ key, value }) => `${key}=${value}`),
-  };
   return [
     ...ownValue('id', node.id),
     ...ownValue('mac', node.otherMacs === undefined ? node.mac : macsOf(node)),
@@ -110,7 +97,7 @@ function valuesOf(node: Node): readonly Value[] {
       value: tag,
       from: profile.tags.includes(tag) ? `profile ${profile.name}` : own,
     })),
-    ...Object.entries(booted).map(([key, value]) => ({ key, value, from: profile.origins[key] ?? 'default' })),
+    ...shownValues(profile).map(({ key, value }) => ({ key, value, from: profile.origins[key] ?? 'default' })),
     ...deviceValues(node),
     ...mergeVars(node.vars).resolved,
     ...node.options.map((option) => ({ key: `option ${option.name}`, value: option.code, from: own })),

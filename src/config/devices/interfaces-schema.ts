@@ -46,25 +46,33 @@ export const routeSchema = z.strictObject({
 });
 
 export const interfaceSchema = z.strictObject({
-  nic: nicSchema.optional(),
+  nic: nicSchema.optional().meta({ public: true }),
   bond: z
     .preprocess((mode) => (mode === 'lacp' ? '802.3ad' : mode), z.enum(bondModes))
     .meta({ shortForm: { enum: ['lacp'] } })
-    .optional(),
+    .optional()
+    .meta({ public: true }),
   ports: z
     .array(nicSchema)
     .min(1)
     .refine((nics) => new Set(nics).size === nics.length, 'a NIC is listed twice')
-    .optional(),
-  vlan: z.int().min(1).max(4094).optional(),
+    .optional()
+    .meta({ public: true }),
+  vlan: z.int().min(1).max(4094).optional().meta({ public: true }),
   on: nameSchema.optional(),
-  infiniband: z.string().regex(devicePattern, 'expected the name of a port, such as ib0 or ibp59s0').optional(),
+  infiniband: z
+    .string()
+    .regex(devicePattern, 'expected the name of a port, such as ib0 or ibp59s0')
+    .optional()
+    .meta({ public: true }),
   connected: z.boolean().optional(),
-  range: rangeSchema.optional(),
+  range: rangeSchema.optional().meta({ public: true }),
   address: parsedSchema('dhcp, or an address with prefix length such as 10.20.0.7/24', (text) =>
     text === 'dhcp' || parseCidr(text) !== undefined ? text : undefined,
-  ).optional(),
-  mtu: z.int().min(576).max(65_520).optional(),
+  )
+    .optional()
+    .meta({ public: true }),
+  mtu: z.int().min(576).max(65_520).optional().meta({ public: true }),
   routes: z.array(routeSchema).optional(),
 });
 

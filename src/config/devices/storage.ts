@@ -18,7 +18,7 @@ const fstabField = (example: string) => z.string().regex(/^(?!#)[!-~]+$/, `expec
 
 export const mountSchema = z.strictObject({
   from: fstabField('nas:/tank/data').optional(),
-  type: fstabField('nfs, lustre or ceph').optional(),
+  type: fstabField('nfs, lustre or ceph').optional().meta({ public: true }),
   options: z
     .preprocess((value) => (typeof value === 'string' ? value.split(',') : value), z.array(fstabField('vers=4.2')))
     .meta({ shortForm: { type: 'string' } })
@@ -39,10 +39,11 @@ export const diskSchema = z.strictObject({
     .refine((path) => !/(\/[sv]d[a-z]+|\/nvme\d+n\d+p|-part)\d+$/.test(path), 'expected a whole disk, not a partition')
     .optional(),
   scratch: mountPointSchema(['/tmp', '/var/tmp']).optional(),
-  format: z.enum(['ext4', 'xfs', 'btrfs']).optional(),
+  format: z.enum(['ext4', 'xfs', 'btrfs']).optional().meta({ public: true }),
   swap: sizeSchema
     .refine((bytes) => bytes >= 16 * mebibyte && bytes % mebibyte === 0, 'expected whole megabytes, at least 16m')
-    .optional(),
+    .optional()
+    .meta({ public: true }),
 });
 
 export const disksSchema = namedEntriesSchema(

@@ -8,7 +8,8 @@ import { interfaceAddress } from '../devices/interfaces.ts';
 import type { Farm, Node } from '../farm.ts';
 import { featureSettings } from '../features.ts';
 import { profileFor } from '../inherit.ts';
-import { bootSchema, type FarmConfig, farmSchemas } from '../schema.ts';
+import { bootSchema } from '../inherited-keys.ts';
+import { type FarmConfig, farmSchemas } from '../schema.ts';
 import { keepVarsSpelling } from '../vars.ts';
 import type { NodeChange } from './nodes-text.ts';
 

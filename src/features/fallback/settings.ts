@@ -19,7 +19,7 @@ const deadlineSchema = z.union([z.string(), z.number()], { error: deadlineError 
   return z.NEVER;
 });
 const mapSchema = z.strictObject(
-  { deadline: deadlineSchema.prefault('10m') },
+  { deadline: deadlineSchema.prefault('10m').meta({ public: true }) },
   {
     error: ({ code }) =>
       code === 'invalid_type' ? 'expected true, false, or a map such as { deadline: 30m }' : undefined,
@@ -30,8 +30,7 @@ const schema = z
   .meta({ shortForm: { type: 'boolean' } });
 
 export const settings = defineSettings({
-  keys: { fallback: schema.prefault(true) },
-  reportedKeys: ['fallback', 'fallback.deadline'],
+  keys: { fallback: schema.prefault(true).meta({ public: true }) },
   maps: { fallback: mapSchema },
   toFarm: ({ fallback }) => ({ fallback: fallback && { deadlineSeconds: fallback.deadline } }),
 });

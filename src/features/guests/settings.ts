@@ -49,7 +49,10 @@ const idleSchema = z.union([z.string(), z.number()], { error: idleMessage }).tra
   return z.NEVER;
 });
 
-const kioskObjectSchema = z.strictObject({ url: urlSchema.nullable(), idle: idleSchema.optional() });
+const kioskObjectSchema = z.strictObject({
+  url: urlSchema.nullable(),
+  idle: idleSchema.optional().meta({ public: true }),
+});
 
 /** `URL`, or `{ url: URL, idle: 5m }`. `false` ends an inherited kiosk. */
 const kioskSchema = z
@@ -62,8 +65,7 @@ const kioskSchema = z
 const guestSchema = z.union([z.boolean(), z.literal('auto')], { error: 'expected true, false or auto' });
 
 export const settings = defineSettings({
-  profileKeys: { guest: guestSchema.optional(), kiosk: kioskSchema.optional() },
-  reportedKeys: ['profiles.*.guest', 'profiles.*.kiosk.idle'],
+  profileKeys: { guest: guestSchema.optional().meta({ public: true }), kiosk: kioskSchema.optional() },
   maps: { 'profiles.*.kiosk': kioskObjectSchema },
   toProfile({ guest = false, kiosk }) {
     if (kiosk?.url) return { guestLogin: { isAutomatic: true, kiosk: kioskOf(kiosk.url, kiosk.idle) } };

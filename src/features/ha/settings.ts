@@ -56,7 +56,7 @@ const serverSchema = z.strictObject({
 });
 
 const haObjectSchema = z.strictObject({
-  storage: z.enum(['drbd', 'shared']).default('drbd'),
+  storage: z.enum(['drbd', 'shared']).default('drbd').meta({ public: true }),
   vote: addressSchema,
   servers: z
     .record(z.string().regex(/^[a-z0-9][a-z0-9.-]*$/i, 'expected a host name, as uname -n prints it'), serverSchema)
@@ -76,7 +76,6 @@ const haSchema = haObjectSchema.transform(
 
 export const settings = defineSettings({
   keys: { ha: haSchema.optional() },
-  reportedKeys: ['ha.storage'],
   maps: { ha: haObjectSchema, 'ha.servers.*': serverSchema, 'ha.servers.*.fence': fenceSchema },
   toNetwork: ({ ha }, _text, { name, link }) => {
     const nic = nicOfServer(ha, hostname(), link.kind === 'relayed' ? link.via : name);

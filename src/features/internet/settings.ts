@@ -11,8 +11,7 @@ declare module '../../config/farm.ts' {
 }
 
 export const settings = defineSettings({
-  networkKeys: { internet: z.boolean().default(false) },
-  reportedKeys: ['networks.*.internet'],
+  networkKeys: { internet: z.boolean().default(false).meta({ public: true }) },
   toNetwork: (_config, { internet }, network) => (internet ? routedByServer(network) : {}),
   check: (_config, { networks }) =>
     networks.flatMap((network) => {

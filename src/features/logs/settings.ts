@@ -25,8 +25,7 @@ const schema = z
   .meta({ shortForm: { type: 'boolean' } });
 
 export const settings = defineSettings({
-  keys: { node_logs: schema.optional() },
-  reportedKeys: ['node_logs'],
+  keys: { node_logs: schema.optional().meta({ public: true }) },
   maps: { node_logs: mapSchema },
   toFarm: ({ node_logs: nodeLogs }) => ({ nodeLogs }),
   templateValues: (farm) => ({ nodeLogs: farm.nodeLogs !== undefined, netconsole: usesNetconsole(farm) }),

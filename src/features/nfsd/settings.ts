@@ -7,8 +7,9 @@ import { trustOf } from '../../config/trust.ts';
 import { nfsdPort } from './plan.ts';
 
 export const settings = defineSettings({
-  keys: { nfsd: z.array(z.string(), 'expected a list of shared paths, such as [/home]').default([]) },
-  reportedKeys: ['nfsd.*'],
+  keys: {
+    nfsd: z.array(z.string(), 'expected a list of shared paths, such as [/home]').default([]).meta({ public: true }),
+  },
   toFarm: ({ nfsd }, { nfs }) => (nfsd.length === 0 ? {} : { nfs: { ...nfs, nfsdPaths: [...new Set(nfsd)] } }),
   check({ nfsd, ha, reserve }, farm) {
     if (nfsd.length === 0) return [];

@@ -11,8 +11,7 @@ declare module '../../config/farm.ts' {
 }
 
 export const settings = defineSettings({
-  profileKeys: { rebuild: z.enum(['weekly', 'never']).optional() },
-  reportedKeys: ['profiles.*.rebuild'],
+  profileKeys: { rebuild: z.enum(['weekly', 'never']).optional().meta({ public: true }) },
   toProfile: ({ rebuild }) => (rebuild === 'weekly' ? { rebuildsWeekly: true } : {}),
 });
 

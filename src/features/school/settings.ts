@@ -51,8 +51,7 @@ const userKeys = {
 };
 
 export const settings = defineSettings({
-  keys: { printer: printerSchema.optional(), veyon: z.boolean().default(false) },
-  reportedKeys: ['veyon'],
+  keys: { printer: printerSchema.optional(), veyon: z.boolean().default(false).meta({ public: true }) },
   userKeys,
   groupKeys: { class: labelSchema.optional() },
   toFarm({ printer, veyon, users, groups }, farm) {

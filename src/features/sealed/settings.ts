@@ -10,8 +10,7 @@ import { isSealed, sealedTrust } from './trust.ts';
 import { resolveTrustedNodes, trustedNodesSchema } from './trusted-nodes.ts';
 
 export const settings = defineSettings({
-  keys: { sealed: z.boolean().optional(), trusted_nodes: trustedNodesSchema },
-  reportedKeys: ['sealed'],
+  keys: { sealed: z.boolean().optional().meta({ public: true }), trusted_nodes: trustedNodesSchema },
   toFarm({ sealed, trusted_nodes: trusted }, farm) {
     const isUndecided = sealed === undefined && hasRunOpen(farm);
     return {

@@ -30,9 +30,9 @@ const sleepSchema = z
   .refine((seconds) => seconds >= 1 && seconds <= 365 * 86_400, invalidTimeMessage);
 
 const batchObjectSchema = z.strictObject({
-  queue: z.literal('slurm', 'expected slurm'),
-  sleep_after: sleepSchema.optional(),
-  give_way: z.boolean().default(false),
+  queue: z.literal('slurm', 'expected slurm').meta({ public: true }),
+  sleep_after: sleepSchema.optional().meta({ public: true }),
+  give_way: z.boolean().default(false).meta({ public: true }),
 });
 
 /** `slurm`, or `{ queue: slurm, sleep_after: 30m }`. */
@@ -42,8 +42,7 @@ const batchSchema = z
   .transform(({ sleep_after: sleepSeconds, give_way: givesWay }): BatchSetting => ({ sleepSeconds, givesWay }));
 
 export const settings = defineSettings({
-  keys: { batch: batchSchema.optional() },
-  reportedKeys: ['batch', 'batch.queue', 'batch.sleep_after', 'batch.give_way'],
+  keys: { batch: batchSchema.optional().meta({ public: true }) },
   maps: { batch: batchObjectSchema },
   toFarm: ({ batch }) => ({ batch }),
   check: ({ batch }, farm) =>

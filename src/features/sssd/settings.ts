@@ -17,8 +17,7 @@ declare module '../../config/farm.ts' {
 export const packages = ['sssd-ldap', 'libnss-sss', 'libpam-sss'];
 
 export const settings = defineSettings({
-  keys: { sssd: z.boolean().default(false) },
-  reportedKeys: ['sssd'],
+  keys: { sssd: z.boolean().default(false).meta({ public: true }) },
   toFarm: ({ sssd }) => ({ sssd, hasOtherUsers: sssd }),
   templateValues: (farm) => ({ sssd: farm.sssd, sssdOnServer: runsOnServer(farm) }),
   serverOnlyPaths: (farm) =>

@@ -17,14 +17,13 @@ const swapSizeSchema = sizeSchema.refine(
   'expected whole megabytes, at least 16m',
 );
 const swapSchema = z.strictObject({
-  zram: z.boolean().default(true),
-  server: swapSizeSchema.optional(),
-  peers: swapSizeSchema.optional(),
+  zram: z.boolean().default(true).meta({ public: true }),
+  server: swapSizeSchema.optional().meta({ public: true }),
+  peers: swapSizeSchema.optional().meta({ public: true }),
 });
 
 export const settings = defineSettings({
   keys: { swap: swapSchema.default({ zram: true }) },
-  reportedKeys: ['swap.zram', 'swap.server', 'swap.peers'],
   maps: { swap: swapSchema },
   toFarm: ({ swap: { zram, server = 0, peers = 0 } }) => ({ swap: { zram, server, peers } }),
   check: ({ swap, ha }, farm) => [
