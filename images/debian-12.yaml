@@ -16,7 +16,6 @@ packages:
   - iproute2
   - iputils-ping
   - procps
-  - nodejs
   - nfs-common   # for shared paths, with the rpc.statd that their locks need (farm docs images/shared-paths)
   - systemd-timesyncd   # takes the time from the server
   - netbase      # mount.nfs looks tcp up in its /etc/protocols

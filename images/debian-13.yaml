@@ -13,7 +13,6 @@ packages:
   - iproute2
   - iputils-ping
   - procps
-  - nodejs
   - nfs-common   # for shared paths, with the rpc.statd that their locks need (farm docs images/shared-paths)
   - libnss-systemd   # for `users` of farm.yaml (farm docs nodes/users)
   - criu         # migrates jobs (farm docs jobs/self-contained)

@@ -16,7 +16,6 @@ packages:
   - iproute2
   - iputils-ping
   - procps
-  - nodejs
   - nfs-common
   - systemd-timesyncd   # takes the time from the server
   - netbase

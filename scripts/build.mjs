@@ -27,12 +27,11 @@ const { outlines, schemas } = outputOf('scripts/outlines.ts');
 // biome-ignore lint/plugin/recursiveDeletion: only the build writes to dist/
 rmSync(join(top, 'dist'), { recursive: true, force: true });
 
-// The nodes' programs run on the Node.js of their image, and Debian 12 and Ubuntu 24.04 ship Node.js 18.
 const common = /** @type {const} */ ({
   bundle: true,
   platform: 'node',
   format: 'esm',
-  target: 'node18',
+  target: 'node26',
   logLevel: 'warning',
 });
 await build({
@@ -40,41 +39,25 @@ await build({
   entryPoints: [join(top, 'src/agent/main.ts')],
   outfile: join(top, 'dist/agent/farm-agent.mjs'),
 });
-// The tools are links to this program, so it needs a shebang. It is kept small because every mosctl call loads it.
-const shebang = { js: '#!/usr/bin/node' };
+// The tools are kept small, because every call of one loads them.
 await build({
   ...common,
   minify: true,
-  banner: shebang,
   entryPoints: [join(top, 'src/agent/tools/main.ts')],
   outfile: join(top, 'dist/agent/farm-tools.mjs'),
 });
-// `farm image build` creates the startup snapshot of the agent and tools from this bundle. Some Node.js modules cannot
-// be loaded while building a snapshot, so they are loaded lazily.
-const later = ['child_process', 'dgram', 'dns/promises', 'http', 'net', 'readline', 'tls', 'worker_threads'];
-const lazily = (/** @type {string[]} */ names, /** @type {string} */ load) => `const requireNow = require;
-require = (name) => ${JSON.stringify(names.map((name) => `node:${name}`))}.includes(name)
-  ? new Proxy({}, { get: (_, key) => ${load}(name)[key] })
-  : requireNow(name);`;
-await build({
-  ...common,
-  format: 'cjs',
-  target: 'node20',
-  minify: true,
-  // A snapshot has no path of its own.
-  define: { 'import.meta.url': '"file:///usr/lib/farm/farm-agent.mjs"' },
-  banner: { js: lazily(later, 'process.getBuiltinModule') },
-  entryPoints: [join(top, 'src/agent/snapshot.ts')],
-  outfile: join(top, 'dist/agent/farm-snapshot.cjs'),
-});
 // The files thread starts while a user waits, so it loads neither the ES module loader nor modules that it rarely needs.
+const rareModules = ['child_process', 'net', 'readline', 'v8'].map((name) => `node:${name}`);
 await build({
   ...common,
   format: 'cjs',
   minify: true,
   define: { 'import.meta.url': 'bundleUrl' },
   banner: {
-    js: `${lazily(['child_process', 'net', 'readline', 'v8'], 'requireNow')}
+    js: `const requireNow = require;
+require = (name) => ${JSON.stringify(rareModules)}.includes(name)
+  ? new Proxy({}, { get: (_, key) => requireNow(name)[key] })
+  : requireNow(name);
 const bundleUrl = require('node:url').pathToFileURL(__filename).href;`,
   },
   entryPoints: [join(top, 'src/agent/mfs/thread-main.ts')],
@@ -124,7 +107,6 @@ writeFileSync(join(top, 'dist/cli/version'), JSON.parse(readFileSync(join(top, '
 // there.
 const cli = await build({
   ...common,
-  target: 'node26',
   absWorkingDir: top,
   entryPoints: {
     'cli/main': 'src/cli/main.ts',

@@ -27,12 +27,18 @@ export function addKoffi(directory, architectures) {
   mkdirSync(directory, { recursive: true });
   for (const architecture of architectures)
     withPackage(prefix + architecture, (from) => {
-      // The directories are named like linux_x64 and musl_x64.
-      for (const build of readdirSync(from).filter((name) => existsSync(join(from, name, 'koffi.node')))) {
-        const name = `koffi-${architecture}-${build.startsWith('musl_') ? 'musl' : 'glibc'}.node`;
-        writeFileSync(join(directory, name), readFileSync(join(from, build, 'koffi.node')));
-      }
+      writeFileSync(
+        join(directory, `koffi-${architecture}-glibc.node`),
+        readFileSync(join(from, glibcBuild(from), 'koffi.node')),
+      );
     });
+}
+
+/** Returns the directory of a package that is named like linux_x64, and not musl_x64. @param {string} directory */
+function glibcBuild(directory) {
+  const name = readdirSync(directory).find((each) => each.startsWith('linux_'));
+  if (name === undefined) throw new Error(`${directory} has no build for glibc`);
+  return name;
 }
 
 /**

@@ -160,7 +160,6 @@ function overrides(root) {
     ),
     ...tags.map((tag) => `farm: ${tag} *farm-criu.so*\n`),
     ...tags.map((tag) => `farm: ${tag} *dist/native/koffi-*\n`),
-    'farm: library-not-linked-against-libc *koffi-*-musl.node*\n',
     // Whoever has Node.js has the C library.
     ...(hasNode ? [] : ['farm: missing-dependency-on-libc *\n']),
     `farm: wrong-path-for-interpreter ${nodeChooser} *\n`,

@@ -1,7 +1,7 @@
 // Runs the static checks and the named suites (default: unit), then prints the slowest test files and the tests that
 // this machine cannot run.
 //
-// Usage: npm test -- [unit] [released] [bench] [interop] [boot] [node22] [node24]
+// Usage: npm test -- [unit] [released] [bench] [interop] [boot]
 //        npm test -- [interop] PART...
 //
 // A PART is a directory of src/, such as vfs, protocols/dhcp or src/boot; the word boot alone is the suite. With a
@@ -15,7 +15,6 @@ import { smokes } from '../bench/smokes.mjs';
 import { bundle } from '../bench/support/bundle.mjs';
 import { lacking } from './abilities.mjs';
 import { readOptions } from './options.mjs';
-import { installNode } from './other-node.mjs';
 import {
   benchPackages,
   bootTestPackages,
@@ -34,8 +33,6 @@ import { note, readTimes, timesTable } from './test-times.mjs';
 /** The suites, with the Debian packages that each needs. */
 const suites = {
   unit: unitPackages,
-  node22: unitPackages,
-  node24: unitPackages,
   released: releasedPackages,
   bench: benchPackages,
   interop: [...interopPackages, ...pagePackages, ...manualPackages],
@@ -119,32 +116,12 @@ await runInParallel('checks', [
   { name: 'biome', words: ['npx', '--no-install', 'biome', 'check', '--error-on-warnings'] },
   { name: 'tsc', words: ['npx', '--no-install', 'tsc', '--noEmit'] },
   { name: 'tsc, programs', words: ['npx', '--no-install', 'tsc', '-p', 'tsconfig.programs.json'] },
-  { name: 'tsc, agent', words: ['npx', '--no-install', 'tsc', '-p', 'src/agent'] },
   { name: 'tsc, browser', words: ['npx', '--no-install', 'tsc', '-p', 'src/web/browser'] },
   { name: 'knip', words: ['npx', '--no-install', 'knip'] },
   { name: 'scripts/programs.mjs', words: ['node', 'scripts/programs.mjs'] },
 ]);
 exitIfFailed();
 if (wanted.includes('unit')) await vitest('unit', '--maxWorkers', '2');
-// The agent runs on the Node.js of its image. Vitest cannot run on older ones than these; the boot tests cover 20.
-for (const major of ['22', '24']) {
-  if (!wanted.includes(`node${major}`)) continue;
-  const path = `PATH=${installNode(major)}:${process.env['PATH']}`;
-  await runStreaming([
-    'env',
-    path,
-    'node',
-    'node_modules/vitest/vitest.mjs',
-    'run',
-    '--project',
-    'unit',
-    '--maxWorkers',
-    '2',
-    'test/agent/',
-    'test/cluster/',
-    ...reporters('test-failures.mjs'),
-  ]);
-}
 exitIfFailed();
 const released = [
   'interface/check.sh',

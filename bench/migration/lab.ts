@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { deployFiles, type LabMachine, labMachines } from '../support/lab-console.ts';
 
 /** Node.js with the options that the agent has on nodes. */
-const node = '/usr/bin/node --max-semi-space-size=1 --single-threaded';
+const node = '/usr/lib/farm/runtime/bin/node --max-semi-space-size=1 --single-threaded';
 /** Allows for an emulated machine. */
 const replyTimeoutMs = 120_000;
 const orders = '/run/bench-orders';

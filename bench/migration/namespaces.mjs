@@ -36,7 +36,7 @@ export async function namespaceNodes(image, rate, files) {
       enter,
       realpathSync(image),
       work,
-      '/usr/bin/node',
+      '/usr/lib/farm/runtime/bin/node',
       '/tmp/node.mjs',
       String(index + 1),
       ...addresses,

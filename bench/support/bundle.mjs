@@ -21,7 +21,7 @@ export async function bundle(entry, { whole = false } = {}) {
     packages: whole ? 'bundle' : 'external',
     platform: 'node',
     format: 'esm',
-    target: 'node18', // some of the programs run on nodes
+    target: 'node26',
     banner: requireBanner,
     logLevel: 'error',
   });

@@ -36,7 +36,6 @@ export function findChecks(top: string): readonly Check[] {
     ...testFiles(top, '/fuzz-long.ts').map((path) => fuzzer(path, path)),
     fuzzer(`${nfsFuzzer}:private`, nfsFuzzer, '200000', seed, 'private'),
     ...seeded.map(deepRun),
-    ...['node22', 'node24'].map(otherNode),
     { ...unknown, name: 'scripts/test-deb.mjs', needs: 'deb', words: ['node', 'scripts/test-deb.mjs'] },
     ...long.map(longRun),
   ];
@@ -53,10 +52,6 @@ function deepRun(path: string): Check {
   const needs = /^test\/(?:interop|machines)\//.test(path) ? 'all' : 'unit';
   const cost = needs === 'unit' ? quick : unknown;
   return { ...cost, name: `${path}:deep`, needs, words: vitest(path, '--testTimeout=600000'), env: deep };
-}
-
-function otherNode(part: string): Check {
-  return { ...unknown, name: `scripts/test.mjs:${part}`, needs: 'unit', words: ['node', 'scripts/test.mjs', part] };
 }
 
 function longRun(path: string): Check {

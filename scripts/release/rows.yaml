@@ -10,11 +10,9 @@
 #
 # A fuzzer or a deep unit test without a line counts as single and 0.1 minutes, and any other row as alone and 10.
 
-scripts/test.mjs:node22: { load: alone, estimated: 3 }
-scripts/test.mjs:node24: { load: alone, estimated: 3 }
 scripts/test-deb.mjs: { load: single, measured: 5.3 }
 test/interop/deputy/differential.test.ts:deep: { load: multi, measured: 5.3 }
-test/interop/agent/node-versions.test.ts: { load: single, measured: 3.1 }
+test/interop/cli/npm-installs.test.ts: { load: single, measured: 3.1 }
 test/interop/deputy/deputy-budgets.test.ts: { load: alone, measured: 0.6 }
 test/interop/features/school/school-model.test.ts: { load: single, measured: 9.3 }
 test/long/account-ids.test.ts: { load: single, measured: 5.8 }

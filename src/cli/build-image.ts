@@ -1,6 +1,5 @@
 // Builds a node image with progress output, for `farm image build` and `farm demo`.
 
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError } from '../base/errors.ts';
 import { loadFarm } from '../config/config.ts';
@@ -9,7 +8,6 @@ import { featureSettings } from '../config/features.ts';
 import { imageSecretFindings } from '../doctor/images/image-secrets.ts';
 import { missingLoaderWarnings } from '../doctor/images/missing-loaders.ts';
 import type { AccountId } from '../image/account-ids.ts';
-import { agentScripts, snapshotName } from '../image/agent-snapshot.ts';
 import { buildImage } from '../image/build/build.ts';
 import { lostCapabilitiesMessage } from '../image/build/nfs-limitations.ts';
 import { type BuiltImage, bootPackFile, squashfsFile } from '../image/manifest.ts';
@@ -18,12 +16,11 @@ import { recipeNames, recipeWarnings } from '../image/recipe.ts';
 import { findIneffectiveFiles } from '../image/root/ineffective-files.ts';
 import { generateImageKey, readImageKey } from '../image/sign.ts';
 import { recipeIn } from '../image-store/own-recipes.ts';
-import { findVersion } from '../image-store/stored-images.ts';
+import { currentImages, findVersion } from '../image-store/stored-images.ts';
 import { idsForBuild, recordIds } from '../nodes/images/recorded-ids.ts';
 import { imageKeyFile } from '../server/node-files.ts';
 import { currentVersion, followIds } from './id-warnings.ts';
 import { openInterrupts } from './interrupts.ts';
-import { agentDirectory } from './package.ts';
 import { firmwareNotes, printWarnings } from './print-warnings.ts';
 import { openProgress } from './progress.ts';
 import { sizeText } from './text.ts';
@@ -31,6 +28,8 @@ import { sizeText } from './text.ts';
 export interface BuildChoices {
   readonly sign?: boolean | undefined;
   readonly kernel?: string | undefined;
+  /** Path of a kit, whose Node.js the image gets. */
+  readonly kit?: string | undefined;
   /** Default: `current`. */
   readonly link?: NewVersionLink;
   /** Receives the progress. Default: stdout. */
@@ -41,7 +40,7 @@ export interface BuildChoices {
 export async function buildWithProgress(
   farm: string,
   recipe: string,
-  { sign = false, kernel, link = 'current', output = process.stdout }: BuildChoices = {},
+  { sign = false, kernel, kit, link = 'current', output = process.stdout }: BuildChoices = {},
 ): Promise<BuiltImage> {
   const loaded = loadFarm(farm);
   const found = recipeIn(farm, recipe);
@@ -72,10 +71,8 @@ export async function buildWithProgress(
         return ids;
       },
       signingKey,
-      agent: {
-        script: join(agentDirectory, 'farm-snapshot.cjs'),
-        name: snapshotName(agentScripts.map((name) => readFileSync(join(agentDirectory, name)))),
-      },
+      kit,
+      images: currentImages(farm),
       signal: interrupts.signal,
       onMode: (mode) => {
         if (mode === 'chroot')
@@ -84,7 +81,8 @@ export async function buildWithProgress(
       onWarning: (message) => console.error(`warning: ${message}`),
       onProgress: progress.show,
     });
-    const { kernel: booted, initramfs, contents } = image.manifest;
+    const { initramfs } = image;
+    const { kernel: booted, contents } = image.manifest;
     progress.done(
       `image ${image.name} ${image.version}, kernel ${booted.release}, built in ${Math.round((Date.now() - started) / 1000)} s`,
     );
@@ -110,10 +108,6 @@ export async function buildWithProgress(
     followIds(farm, image.name, before, () => recordIds(farm, image.name, ids));
     const stored = findVersion(farm, `${image.name}/${image.version}`);
     printWarnings([...imageSecretFindings(stored), ...findIneffectiveFiles(join(stored.directory, 'root'))]);
-    if (image.lacksSnapshot !== undefined)
-      progress.done(
-        `note: the agent of these nodes starts without a snapshot, which takes longer: ${image.lacksSnapshot}`,
-      );
     return image;
   } finally {
     progress.close();

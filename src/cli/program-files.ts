@@ -47,7 +47,7 @@ export function programFiles(): readonly OverlayFile[] {
   const compiled = [deputyName, criuLibraryName].filter((name) => existsSync(join(agentDirectory, name)));
   const programs = [
     ...[...scripts, ...compiled].map((name) => bundled(agentDirectory, name)),
-    ...Object.values(koffiForNodes).map((name) => bundled(nativeDirectory, name)),
+    bundled(nativeDirectory, koffiForNodes),
   ];
   return [...programs.map((program) => ({ ...common, ...program })), ...names];
 }

@@ -81,6 +81,11 @@ export function swapDirectory(farm: string): string {
   return join(stateDirectory(farm), 'swap-areas');
 }
 
+/** The Node.js for the agents of outdated images, which no backup takes. */
+export function lentNodeDirectory(farm: string): string {
+  return join(stateDirectory(farm), 'lent-node');
+}
+
 /** The messages that nodes have sent, which no backup takes. */
 export function nodeLogsDirectory(farm: string): string {
   return join(stateDirectory(farm), 'node-logs');

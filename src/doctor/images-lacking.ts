@@ -1,4 +1,4 @@
-// Finds the images that are too old for something, for `farm doctor`.
+// Finds the images whose initramfs lacks something, for `farm doctor`.
 import type { Farm } from '../config/farm.ts';
 import { Images, type InitramfsFeature } from '../image-store/images.ts';
 import { imagesOf } from '../overlays/file-owners.ts';

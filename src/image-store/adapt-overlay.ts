@@ -1,7 +1,6 @@
 // Fits the built-in overlay, which is written for Debian, to what an image has. The farm's own files stay as they are,
 // and take the place of any file that this would make.
 
-import { koffiForNodes } from '../base/installed/koffi.ts';
 import { runtimePrograms } from '../base/installed/runtime.ts';
 import type { RootView } from '../image/distros/root-view.ts';
 import * as traits from '../image/distros/traits.ts';
@@ -40,7 +39,7 @@ export function adaptOverlay(files: Files, root: RootView, isOwn: (file: Overlay
   const added = additions.flatMap((add) => add({ root, builtin, paths })).filter(({ path }) => !taken.has(path));
   const changes = [runtimePerl(root), readableHostKey(root, paths)].filter((change) => change !== undefined);
   const replaced = new Set(added.map(({ path }) => path));
-  const kept = files.filter(({ path }) => !replaced.has(path) && !isNeedless(path, root));
+  const kept = files.filter(({ path }) => !replaced.has(path));
   const changed = kept.map((file) => (isOwn(file) ? file : changes.reduce((done, change) => change(done), file)));
   return adaptRootKeys([...belowImageResolvers(changed, root, isOwn), ...added], root, isOwn);
 }
@@ -57,11 +56,6 @@ function belowImageResolvers(files: Files, root: RootView, isOwn: (file: Overlay
   const rest = files.filter((file) => !isLink(file));
   const path = 'etc/resolv.conf$$CLIENT$$';
   return link === undefined || versions.includes(path) ? rest : [...rest, { ...link, path }];
-}
-
-/** The native module for musl would only take up memory on the other nodes with `root: ram`. */
-function isNeedless(path: string, root: RootView): boolean {
-  return path === `usr/lib/farm/${koffiForNodes.musl}` && root.find('lib/ld-musl-x86_64.so.1') === undefined;
 }
 
 function textOf(file: OverlayFile | undefined): string {

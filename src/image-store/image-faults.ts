@@ -1,4 +1,4 @@
-// Finds unbootable images and overlay files that conflict with an image. `farm image verify` also checks contents.
+// Finds unbootable and outdated images, and overlay files that conflict with an image. `farm image verify` also checks contents.
 import { createHash } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,6 +10,7 @@ import type { OverlayProblem } from '../overlays/farm-overlay.ts';
 import type { OverlayFile } from '../vfs/graft.ts';
 import { Images, type ImageVersion } from './images.ts';
 import { makeImageHint } from './make-image-hint.ts';
+import type { OutdatedImage } from './outdated-images.ts';
 
 export interface ImageCheck {
   readonly directory: string;
@@ -21,18 +22,21 @@ export interface ImageCheck {
 export interface ImageProblems {
   readonly damaged: readonly DamagedImage[];
   readonly misplaced: readonly OverlayProblem[];
+  readonly outdated: readonly OutdatedImage[];
 }
 
 /** Checks each image's current version, skipping unbuilt images. */
 export function imageFaults({ directory, names, overlay }: ImageCheck): ImageProblems {
   const images = new Images(directory, overlay);
   const damaged: DamagedImage[] = [];
+  const outdated: OutdatedImage[] = [];
   const misplaced = new Map<string, OverlayProblem>();
   for (const image of names) {
     try {
       const version = images.current(image);
       if (version === undefined) continue;
       checkFiles(join(imagesDirectory(directory), version), version);
+      if (images.isOutdated(version)) outdated.push({ image, lacksNode: images.lacksNode(version) });
       for (const { file: made, why } of images.base(version)?.misplaced ?? []) {
         const file = made.origin ?? made.path;
         const error = `${file} cannot be added to image ${image}: ${why}`;
@@ -54,7 +58,7 @@ export function imageFaults({ directory, names, overlay }: ImageCheck): ImagePro
       });
     }
   }
-  return { damaged, misplaced: [...misplaced.values()] };
+  return { damaged, misplaced: [...misplaced.values()], outdated };
 }
 
 /** Checks file sizes and the root.mtree checksum against the manifest, and the initramfs parts. Throws `image.damaged`. */

@@ -1,19 +1,20 @@
 // Finds the current version of each image, and loads each version's file tree once for all nodes.
-import { existsSync, lstatSync, readFileSync, readlinkSync, statSync } from 'node:fs';
+import { existsSync, lstatSync, readFileSync, readlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError, systemCode, unlessError } from '../base/errors.ts';
 import { runCooperatively, runToCompletion, type Steps } from '../base/steps.ts';
 import { imagesDirectory, overlayDirectory } from '../config/directory.ts';
-import { agentScripts, snapshotName, snapshotPath } from '../image/agent-snapshot.ts';
 import { RootView } from '../image/distros/root-view.ts';
+import { startsAgent } from '../image/distros/traits.ts';
 import { parseMtree } from '../image/formats/mtree.ts';
-import { closedSquashfsFile, type ImageManifest, readManifest, squashfsFile } from '../image/manifest.ts';
+import { closedSquashfsFile, type ImageManifest, isOutdated, readManifest, squashfsFile } from '../image/manifest.ts';
 import { closedPaths } from '../image/root/closed-files.ts';
 import { withOwners } from '../overlays/file-owners.ts';
-import { type Base, fileBody } from '../vfs/base.ts';
+import type { Base } from '../vfs/base.ts';
 import { type Grafted, grafting, type OverlayFile } from '../vfs/graft.ts';
 import { imageBase } from '../vfs/image-base.ts';
 import { adaptOverlay } from './adapt-overlay.ts';
+import { lentNodeFiles } from './lent-node.ts';
 import { openrcFiles } from './openrc.ts';
 import { withoutUnusedPodmanSettings } from './podman-settings.ts';
 import { withImageContents } from './prepended-files.ts';
@@ -22,8 +23,8 @@ import { manifestOf, storedVersion } from './stored-images.ts';
 /** An image name and version, such as `debian-13/4f2a90cc1b7e`. Private trees record it and nodes mount it. */
 export type ImageVersion = string;
 
-/** Keys of the manifest that older images lack. */
-export type InitramfsFeature = 'usesPeers' | 'opensTunnel' | 'makesBond' | 'watchesTrial';
+/** What an initramfs may lack, because of its kernel or a build without a compiler. */
+export type InitramfsFeature = 'usesPeers' | 'opensTunnel' | 'makesBond';
 
 /** This pattern also prevents path traversal. */
 const versionPattern = /^[a-z0-9][a-z0-9._-]*\/[0-9a-f]{12}$/;
@@ -38,15 +39,17 @@ export interface PackedRoot {
 }
 
 /** The parts of a manifest that each boot plan needs. */
-type BootFacts = Pick<ImageManifest, 'kernelArgs' | 'missingLoaders' | 'hashesTimes'> & {
+type BootFacts = Pick<ImageManifest, 'kernelArgs' | 'missingLoaders' | 'format' | 'nodejs'> & {
   /** True if root.squashfs leaves the closed files out. */
   readonly isSplit: boolean;
 };
 
 export class Images {
+  private readonly farmDirectory: string;
   private readonly directory: string;
   private readonly ownOverlay: string;
   private readonly bootFacts = new Map<ImageVersion, BootFacts>();
+  private readonly lackingNode = new Map<ImageVersion, boolean>();
   private readonly loaded = new Map<ImageVersion, Base>();
   private readonly closed = new WeakMap<Base, ReadonlySet<string>>();
   private readonly packed = new Map<ImageVersion, { readonly root: PackedRoot | undefined }>();
@@ -54,6 +57,7 @@ export class Images {
   private overlay: readonly OverlayFile[];
 
   constructor(farmDirectory: string, overlay: readonly OverlayFile[]) {
+    this.farmDirectory = farmDirectory;
     this.directory = imagesDirectory(farmDirectory);
     this.ownOverlay = overlayDirectory(farmDirectory);
     this.overlay = overlay;
@@ -122,18 +126,26 @@ export class Images {
         this.bootFacts.set(version, {
           kernelArgs: manifest.kernelArgs,
           missingLoaders: manifest.missingLoaders,
-          hashesTimes: manifest.hashesTimes,
+          format: manifest.format,
+          nodejs: manifest.nodejs,
           isSplit: closedSquashfsFile in manifest.contents,
         });
     }
     return this.bootFacts.get(version);
   }
 
-  /** Returns true if the manifest says that this version's initramfs registers a boot key. */
-  registersKey(version: ImageVersion): boolean {
-    return (
-      versionPattern.test(version) && readManifest(join(this.directory, version))?.initramfs?.registersKey === true
-    );
+  isOutdated(version: ImageVersion): boolean {
+    const facts = this.bootFactsOf(version);
+    return facts !== undefined && isOutdated(facts);
+  }
+
+  /** Returns true if a version starts the agent, and is too old to have its Node.js. */
+  lacksNode(version: ImageVersion): boolean {
+    if (!this.isOutdated(version) || this.bootFactsOf(version)?.nodejs !== undefined) return false;
+    return this.lackingNode.getOrInsertComputed(version, () => {
+      const root = this.root(version);
+      return root !== undefined && startsAgent(root);
+    });
   }
 
   hasFeature(version: ImageVersion, feature: InitramfsFeature): boolean {
@@ -174,9 +186,8 @@ export class Images {
     const isOwn = ({ origin }: OverlayFile): boolean => origin?.startsWith(`${this.ownOverlay}/`) === true;
     const adapted = adaptOverlay(owned, new RootView(image), isOwn);
     const overlay = [...openrcFiles(image), ...withImageContents(adapted, image)];
-    const snapshot = this.snapshot(image.version, files);
-    const keepsSeconds = this.bootFactsOf(image.version)?.hashesTimes !== true;
-    return yield* grafting(image, snapshot === undefined ? overlay : [...overlay, snapshot], keepsSeconds);
+    const lent = this.lacksNode(image.version) ? lentNodeFiles(this.farmDirectory) : [];
+    return yield* grafting(image, [...lent, ...overlay]);
   }
 
   /** Returns the tree of a version without overlays; undefined if there is no such version. Throws `image.damaged`. */
@@ -193,17 +204,6 @@ export class Images {
       if (error instanceof FarmError && error.code === 'image.damaged') return undefined;
       throw error;
     }
-  }
-
-  /** Returns this version's agent startup snapshot, if one matches the current agent. */
-  private snapshot(version: ImageVersion, overlay: readonly OverlayFile[]): OverlayFile | undefined {
-    const programs = agentScripts.map((name) => overlay.find(({ path }) => path === `usr/lib/farm/${name}`)?.body);
-    const contents = programs.flatMap((body) => (body?.kind === 'file' ? [readFileSync(body.path)] : []));
-    if (contents.length < agentScripts.length) return undefined;
-    const origin = join(this.directory, version, snapshotName(contents));
-    const stat = statSync(origin, { throwIfNoEntry: false });
-    if (stat === undefined) return undefined;
-    return { path: snapshotPath, mode: 0o644, uid: 0, gid: 0, body: fileBody(origin, stat), size: stat.size, origin };
   }
 
   /** Returns the path of the manifest that `base` would have to read for this version. */

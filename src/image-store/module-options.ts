@@ -38,14 +38,14 @@ export interface NodeModuleOptions {
 
 export interface IgnoredRule {
   readonly rule: ModprobeRule;
-  /** `old`: the initramfs reads no rules. `command`: busybox lacks it. `argument`: it cannot be a kernel argument. */
-  readonly why: 'old' | 'command' | 'argument';
+  /** `command`: busybox lacks it. `argument`: it cannot be a kernel argument. */
+  readonly why: 'command' | 'argument';
 }
 
 interface ImageOptions {
   readonly root: string;
   readonly files: readonly ModprobeFile[];
-  readonly builtIn: readonly string[] | undefined;
+  readonly builtIn: readonly string[];
 }
 
 interface Result {
@@ -81,12 +81,10 @@ export class ModuleOptions {
     const own = this.overlayFiles(farm, overlay, node, root);
     // Without a list of its modules, any rule of an overlay may concern the initramfs.
     const mayConcern = (rule: ModprobeRule): boolean =>
-      builtIn !== undefined &&
-      (own.some(({ path }) => path === rule.path) || builtIn.includes(busyboxLine(rule) ?? ''));
+      own.some(({ path }) => path === rule.path) || builtIn.includes(busyboxLine(rule) ?? '');
     const rules = modprobeRules([...own, ...files]).filter(
       (rule) => this.parts.hasModule(version, rule.module) ?? mayConcern(rule),
     );
-    if (builtIn === undefined) return { kernelArgs: [], ignored: rules.map((rule) => ({ rule, why: 'old' })) };
     const lines = rules.map(busyboxLine);
     const keepsBuiltIn = builtIn.every((line) => lines.includes(line));
     const kernelArgs = keepsBuiltIn ? [] : [skipArgument];
@@ -109,7 +107,7 @@ export class ModuleOptions {
     if (known !== undefined) return known;
     const directory = join(this.directory, version);
     const root = join(directory, 'root');
-    const image = { root, files: readModprobeFiles(root), builtIn: readManifest(directory)?.initramfs?.modprobe };
+    const image = { root, files: readModprobeFiles(root), builtIn: readManifest(directory)?.initramfs?.modprobe ?? [] };
     this.images.set(version, image);
     return image;
   }

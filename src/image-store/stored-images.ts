@@ -72,6 +72,13 @@ function storedImage(farm: string, name: string): StoredImage {
   };
 }
 
+/** Returns the current version of each image, unless its manifest is damaged. */
+export function currentImages(farm: string): readonly { directory: string; manifest: ImageManifest }[] {
+  return storedImages(farm)
+    .flatMap(({ versions, current }) => versions.filter(({ version }) => version === current))
+    .flatMap(({ directory, manifest }) => (manifest === undefined ? [] : { directory, manifest }));
+}
+
 /** Lists an image's versions, the newest first, without reading their manifests. */
 export function storedVersionsOf(farm: string, image: string): readonly { name: string; builtMs: number }[] {
   const directory = join(imagesDirectory(farm), image);

@@ -11,52 +11,64 @@ interface FileContent {
   readonly size: number;
 }
 
-export interface ImageManifest {
+/** The `format` of a version that has today's initramfs, and the runtime if it starts the agent. */
+export const manifestFormat = 2;
+
+export interface InitramfsFacts {
+  /** Number of kernel modules included. */
+  readonly modules: number;
+  /** Memory used on the node until the root is mounted. */
+  readonly unpackedBytes: number;
+  /** Module classes included. */
+  readonly choice: ModuleChoice;
+  /** Drivers that name firmware, and have none. */
+  readonly lacksFirmware: readonly string[];
+  /** The lines of the root's modprobe.d that it applies. */
+  readonly modprobe: readonly string[];
+  /** True if it has farm-pack. */
+  readonly usesPeers: boolean;
+  /** True if it can open the tunnel of a sealed farm. */
+  readonly opensTunnel: boolean;
+  /** True if it can put the boot NIC into a bond. */
+  readonly makesBond: boolean;
+}
+
+/** A version with a lower format is outdated, and need not describe its initramfs. `farm image update` renews it. */
+export type InitramfsPart =
+  | { readonly format: typeof manifestFormat; readonly initramfs: InitramfsFacts }
+  | { readonly format: 1; readonly initramfs: Partial<InitramfsFacts> };
+
+export type ImageManifest = RootPart &
+  InitramfsPart & {
+    /** Every other file of the image, by path; the version is computed from them. */
+    readonly contents: Readonly<Record<string, FileContent>>;
+  };
+
+export function isOutdated({ format }: Pick<ImageManifest, 'format'>): boolean {
+  return format < manifestFormat;
+}
+
+/** Returns only these keys of a manifest, for a version that has the same initramfs. */
+export function initramfsPartOf({ format, initramfs }: InitramfsPart): InitramfsPart {
+  return format === manifestFormat ? { format, initramfs } : { format, initramfs };
+}
+
+/** All that a manifest says besides the checksums and the initramfs. */
+export interface RootPart {
   readonly name: string;
-  /** Version of this file's layout. */
-  readonly format: 1;
   readonly suite: string;
-  /** Parent version, if created by `farm image shell` or `exec`. */
+  /** Parent version, if created by `farm image shell`, `exec` or `update`. */
   readonly from?: string;
   /** Upper bound on all timestamps in the image, in seconds since 1970. */
   readonly epoch: number;
-  /**
-   * True if the overlays over this version get times whose seconds tell of their contents. Absent before 0.6.0, so that
-   * an upgrade changes no time under a running node.
-   */
-  readonly hashesTimes?: boolean | undefined;
+  /** The version of the runtime's Node.js. Absent if it has none. */
+  readonly nodejs?: string | undefined;
   readonly kernel: { readonly release: string; readonly package: string; readonly packageVersion: string };
   /** Kernel arguments that its nodes need, by their kind of root. Absent if they need none. */
   readonly kernelArgs?: Readonly<Record<'nfs' | 'ram', readonly string[]>> | undefined;
   /** The container image that was imported, with its digest. */
   readonly origin?: string | undefined;
-  /** Every other file of the image, by path; the version is computed from them. */
-  readonly contents: Readonly<Record<string, FileContent>>;
   readonly root: { readonly paths: number; readonly bytes: number };
-  readonly initramfs: {
-    /** Number of kernel modules included. */
-    readonly modules: number;
-    /** Memory used on the node until the root is mounted. */
-    readonly unpackedBytes: number;
-    /** Module classes included. Older images lack this field and the next. */
-    readonly choice?: ModuleChoice;
-    /** Drivers that name firmware, and have none. Before 0.5.0, only six that cannot work without. */
-    readonly lacksFirmware?: readonly string[];
-    /** The lines of the root's modprobe.d that it applies. Absent before 0.5.0, when it applied none. */
-    readonly modprobe?: readonly string[];
-    /** True if it registers a boot key with the server. Absent before 0.3.0. */
-    readonly registersKey?: boolean;
-    /** True if it reports its modules, and reboots if it is a partial one that lacks the NIC's. Absent before 0.3.0. */
-    readonly reportsModules?: boolean;
-    /** True if it has farm-pack. */
-    readonly usesPeers?: boolean;
-    /** True if it can open the tunnel of a sealed farm. */
-    readonly opensTunnel?: boolean;
-    /** True if it can put the boot NIC into a bond. */
-    readonly makesBond?: boolean;
-    /** True if it resets the PC when a trial boot fails. Absent before 0.6.0. */
-    readonly watchesTrial?: boolean;
-  };
   /** Version of each package in the root. */
   readonly packages: Readonly<Record<string, string>>;
   /** Versions of the packages that supply the kernel, initramfs and loaders. */

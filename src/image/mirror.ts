@@ -26,7 +26,7 @@ export const distributions = {
     keyring: '/usr/share/keyrings/debian-archive-keyring.gpg',
     keyringPackage: 'debian-archive-keyring',
   },
-  // universe has most loaders, busybox and nodejs.
+  // universe has most loaders, and busybox.
   ubuntu: {
     mirror: 'http://archive.ubuntu.com/ubuntu',
     security: 'http://security.ubuntu.com/ubuntu',

@@ -19,7 +19,6 @@ import { refuseMounts, removeTree } from '../base/files/remove-tree.ts';
 import { syncDirectory } from '../base/journal/journal.ts';
 import { processStartTime } from '../base/process-start.ts';
 import { run } from '../base/processes.ts';
-import { isSnapshotName } from './agent-snapshot.ts';
 import { translateImageError } from './failure.ts';
 import { readManifest } from './manifest.ts';
 import { verifyVersion } from './verify.ts';
@@ -91,7 +90,7 @@ export type NewVersionLink = 'current' | 'staged';
 
 /**
  * Moves a build to `<imageDirectory>/<version>` and points `link` at it. An intact existing version is identical and
- * may be in use, so only a new agent snapshot is added to it. A damaged one is replaced.
+ * may be in use, so it stays. A damaged one is replaced.
  */
 export async function publish(
   buildDirectory: string,
@@ -106,9 +105,6 @@ export async function publish(
   // Named like a stale build, so the next build removes it after a crash.
   const damaged = join(imageDirectory, `${prefix}${version}`);
   if (exists && !isDamaged) {
-    for (const name of readdirSync(buildDirectory).filter(isSnapshotName)) {
-      if (!existsSync(join(directory, name))) renameSync(join(buildDirectory, name), join(directory, name));
-    }
     // biome-ignore lint/plugin/recursiveDeletion: it is in a build directory, whose name and lock say whose it is
     removeBuild(buildDirectory);
   } else {

@@ -12,9 +12,8 @@ import {
   type Stats,
 } from 'node:fs';
 import { systemCode, unlessError, WireError } from '../base/errors.ts';
-import { isSnapshotName } from './agent-snapshot.ts';
 import { type ManifestEntry, parseMtree } from './formats/mtree.ts';
-import { type ImageManifest, versionOf } from './manifest.ts';
+import { type ImageManifest, isOutdated, versionOf } from './manifest.ts';
 
 /**
  * `path` is relative to the version's directory, one character per byte. `message` follows the path, as in `is
@@ -70,8 +69,10 @@ export function verifyVersion(
       ...entries.map(({ path }) => (path === '.' ? 'root' : `root/${path}`)),
     ]);
     const parentDirectories = new Set([...known].flatMap(parentsOf));
+    // An outdated version may have files beside its root that its manifest does not list.
+    const isListed = (path: string): boolean => !isOutdated(manifest) || path.includes('/');
     for (const path of walkPaths(top, ''))
-      if (!known.has(path) && !parentDirectories.has(path) && !isSnapshotName(path))
+      if (!known.has(path) && !parentDirectories.has(path) && isListed(path))
         mismatches.push({ path, message: 'does not belong there' });
   }
   return mismatches.sort((a, b) => (a.path < b.path ? -1 : a.path > b.path ? 1 : 0));

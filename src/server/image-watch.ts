@@ -29,7 +29,7 @@ const watched = [
   partsIndexFile,
   squashfsFile,
 ];
-const noProblems: ImageProblems = { damaged: [], misplaced: [] };
+const noProblems: ImageProblems = { damaged: [], misplaced: [], outdated: [] };
 
 export class ImageWatch {
   faults: ImageProblems = noProblems;

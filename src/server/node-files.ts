@@ -74,16 +74,14 @@ function overlayOrProgram(
   const isSignature = suffix !== undefined;
   if (file?.toLowerCase() === 'reinstall') {
     const program = unlessError(['ENOENT'], () => readFileSync(join(live.directory, reinstallFile)));
-    const isWithheld = program !== undefined && !access.isBooting(node, sessions.registersKey(node));
+    const isWithheld = program !== undefined && !access.isBooting(node);
     return bytesOrSignature(live, isWithheld ? withheldProgram : program, isSignature);
   }
 
   const version = ofMedium ?? sessions.nextVersion(node);
   const base = version === undefined ? undefined : images.base(version);
   if (base === undefined) return undefined;
-  const withSecrets = isSignature
-    ? access.wasGranted(node.name)
-    : request.method === 'GET' && access.grant(node, sessions.registersKey(node, version));
+  const withSecrets = isSignature ? access.wasGranted(node.name) : request.method === 'GET' && access.grant(node);
   // After a server restart, an initramfs would get a root without keys. Refuse, so that it repeats DHCP and retries.
   if (!withSecrets && request.headers['user-agent'] === initramfsUserAgent)
     return {
@@ -98,15 +96,11 @@ function overlayOrProgram(
 }
 
 /** Serves a packed root that has closed files to the initramfs of a node that runs it. Others are boot files. */
-function closedRoot(
-  { live, images, access, sessions }: NodeFileSources,
-  node: Node,
-  version: string,
-): HttpResponse | undefined {
+function closedRoot({ live, images, access }: NodeFileSources, node: Node, version: string): HttpResponse | undefined {
   const root = images.exists(version) ? images.packedRoot(version) : undefined;
   if (root === undefined || root.isPublic) return undefined;
   const isOwn = node.profile.root === 'ram' && version.startsWith(`${node.profile.image}/`);
-  if (isOwn && access.isBooting(node, sessions.registersKey(node, version)))
+  if (isOwn && access.isBooting(node))
     return { kind: 'file', directory: imagesDirectory(live.directory), path: `${version}/${root.file}` };
   return {
     kind: 'error',

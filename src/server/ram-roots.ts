@@ -63,19 +63,20 @@ export class RamRoots {
     if (base === undefined) return undefined;
     const digests = this.digests.get(base) ?? new Map<string, string>();
     if (files === undefined && digests.get(node.name) === digest) return {};
-    const { listing, read } = this.list(base, node, own !== undefined);
+    // Today's agent must not replace one that runs on an outdated image's own Node.js.
+    const { listing, read } = this.list(base, node, own !== undefined && !images.lacksNode(version));
     this.digests.set(base, digests.set(node.name, listing.digest));
     if (listing.digest !== digest) return { listing };
     return files === undefined ? {} : { files: [...new Set(files)].map((index) => read(index).toString('base64')) };
   }
 
   /** A revoked key must arrive even if the other files cannot. */
-  private list(base: Base, node: Node, isNodesVersion: boolean): ReturnType<typeof listOverlay> {
+  private list(base: Base, node: Node, followsAll: boolean): ReturnType<typeof listOverlay> {
     const client = tagClient(this.parts.live.published.farm, node);
     const unpacked = this.parts.images.unpackedPaths(base.version);
     this.oversized.delete(node.name);
     try {
-      if (isNodesVersion) return listOverlay(base, client, unpacked);
+      if (followsAll) return listOverlay(base, client, unpacked);
     } catch (error) {
       if (!(error instanceof FarmError && error.code === 'overlay.size')) throw error;
       this.oversized.add(node.name);

@@ -1,11 +1,13 @@
 // The `farm serve` server: the list of its services, which it starts and stops.
 import { existsSync } from 'node:fs';
-import { FarmError } from '../base/errors.ts';
+import { errorMessage, FarmError, systemCode } from '../base/errors.ts';
+import type { Log } from '../base/log.ts';
 import type { Service } from '../base/service.ts';
 import { type HttpRoutes, startHttpServer } from '../boot/http/server.ts';
 import { controlSocket, stateDirectory } from '../config/directory.ts';
 import { requireBootDisks } from '../config/disks/missing.ts';
 import { readKey } from '../config/edit/key-file.ts';
+import { prepareLentNode } from '../image-store/outdated-images.ts';
 import { migrate } from '../migrations/migrate.ts';
 import { announceAddresses, watchAddresses, withAddressHint } from './address-watch.ts';
 import { prepareLeases, startDhcp } from './dhcp-service.ts';
@@ -78,6 +80,7 @@ export async function startFarmServer(options: FarmServerOptions): Promise<Servi
   try {
     const { directory, log, clock } = options;
     migrate(directory);
+    lendNode(directory, log);
     const stateWatch = new StateWatch(
       directory,
       (socketPath) => startHttpServer({ socketPath, routes, log, clock }),
@@ -92,6 +95,16 @@ export async function startFarmServer(options: FarmServerOptions): Promise<Servi
   }
   const sockets = [...running.core, wiring.nodeServices, ...running.ofFeatures].flatMap((each) => each.sockets);
   return { name: 'farm', sockets, close };
+}
+
+/** The server starts without that copy too, since running nodes need their roots. The status then names the images. */
+function lendNode(directory: string, log: Log): void {
+  try {
+    prepareLentNode(directory);
+  } catch (error) {
+    if (systemCode(error) === undefined) throw error;
+    log('error', 'image.not-lent', { reason: errorMessage(error) });
+  }
 }
 
 /** The control socket opens first, because it is also the lock that keeps journals single-writer. */

@@ -9,6 +9,8 @@ import type { Obstacle } from '../config/disks/obstacle.ts';
 import { heirObstacle } from '../config/edit/history/heirs.ts';
 import { ConflictWatch } from '../conflicts/watch.ts';
 import { runInWorker } from '../host/workers/run-in-worker.ts';
+import { hasLentNode } from '../image-store/lent-node.ts';
+import { outdatedImageProblem } from '../image-store/outdated-images.ts';
 import { withNextImages } from '../nodes/images/outdated-nodes.ts';
 import { FirmwareBoots } from '../nodes/machines/firmware-boots.ts';
 import { outdatedAgentProblems } from '../nodes/machines/outdated-agents.ts';
@@ -55,6 +57,7 @@ export class Wiring {
   readonly context: ServiceContext;
   private readonly obstacles: ServerObstacles;
   private readonly ramRoots: RamRoots;
+  private readonly lendsNode: boolean;
   private readonly options: WiringOptions;
   private readonly bootEvents: BootEventRecorder;
   private readonly firmwareBoots: FirmwareBoots;
@@ -120,6 +123,7 @@ export class Wiring {
       clock,
     };
     this.ramRoots = new RamRoots(server);
+    this.lendsNode = hasLentNode(live.directory);
     this.features = options.features.flatMap((feature) => feature.open?.(server) ?? []);
     this.gate = this.features.find(({ gate }) => gate !== undefined)?.gate ?? openGate(nodeServices);
     const isReplaced = () => obstacles().some(({ replaced }) => replaced !== undefined);
@@ -206,7 +210,7 @@ export class Wiring {
 
   private status(reader: Reader): FarmStatus {
     const { live, bootVersions, bootTracker, follower } = this.state;
-    const { damaged, misplaced } = this.imageWatch.faults;
+    const { damaged, misplaced, outdated } = this.imageWatch.faults;
     const waiting = new Set(this.waitingClients());
     const tracked = withNextImages(bootTracker.status(), live.published.byName, bootVersions);
     const nodes = tracked.nodes.map((node) => {
@@ -219,6 +223,7 @@ export class Wiring {
       ...this.state.disrupted.problems(),
       ...outdatedAgentProblems(nodes),
       ...this.ramRoots.problems(),
+      ...outdated.map((image) => outdatedImageProblem(live.published.farm, image, this.lendsNode)),
       ...(seen.problems ?? []),
     ];
     const status: FarmStatus = {

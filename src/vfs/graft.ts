@@ -31,20 +31,13 @@ export interface Grafted extends Base {
   readonly misplaced: readonly { readonly file: OverlayFile; readonly why: string }[];
 }
 
-const pythonModule = /\.py(\$\$.*)?$/;
-
 /** An untagged file replaces the image's file of that name; a tagged one adds a version. */
 export function graft(image: Base, files: readonly OverlayFile[]): Grafted {
   return runToCompletion(grafting(image, files));
 }
 
-/**
- * Incremental version of `graft`. With `keepsSeconds`, only the nanoseconds of the times tell of the contents, and the
- * seconds are the image's. Python modules are exempt, since a node would run their old bytecode even after a reboot.
- */
-export function* grafting(image: Base, files: readonly OverlayFile[], keepsSeconds = false): Steps<Grafted> {
-  const shown = (hashed: Timestamp, ofImage: Timestamp | undefined): Timestamp =>
-    keepsSeconds && ofImage !== undefined ? { ...hashed, seconds: ofImage.seconds } : hashed;
+/** Incremental version of `graft`. */
+export function* grafting(image: Base, files: readonly OverlayFile[]): Steps<Grafted> {
   const changed = new Map<ObjectId, BaseObject>();
   const children = new Map<ObjectId, Map<Name, DirectoryEntry>>();
   const object = (id: ObjectId): BaseObject | undefined => changed.get(id) ?? image.object(id);
@@ -119,8 +112,7 @@ export function* grafting(image: Base, files: readonly OverlayFile[], keepsSecon
       misplaced.push({ file, why: parent });
       continue;
     }
-    const hashed = contentTime(file.body);
-    const time = pythonModule.test(file.path) ? hashed : shown(hashed, image.object(image.root)?.mtime);
+    const time = contentTime(file.body);
     add(parent, objectFromOverlayFile(file, newId(file.path), parent, file.path.slice(slash + 1), time));
     bytes += file.size;
   }
@@ -131,7 +123,7 @@ export function* grafting(image: Base, files: readonly OverlayFile[], keepsSecon
     const entries = [...names.values()];
     const links = 2 + entries.filter((entry) => object(entry.id)?.kind === 'directory').length;
     const created = new BaseDirectory(entries);
-    const time = shown(directoryTime(directory.mtime, entries), directory.mtime);
+    const time = directoryTime(directory.mtime, entries);
     changed.set(id, { ...directory, links, mtime: time, ctime: time, directory: created });
   }
   const objectCount = image.objectCount + changed.size;

@@ -180,15 +180,11 @@ export class TextIndex<Value> {
   }
 }
 
-/**
- * A node chooses its names, and must not be able to give them all one hash. The seed is drawn at first use, or it would
- * be the same for all agents that start from one snapshot.
- */
-let hashSeed: number | undefined;
+/** A node chooses its names, and must not be able to give them all one hash. */
+const hashSeed = randomBytes(4).readInt32BE(0);
 
 /** FNV-1a, with a shift that lets the high bits reach the low ones, which select the slot. */
 function hashOf(text: string): number {
-  hashSeed ??= randomBytes(4).readInt32BE(0);
   let sum = hashSeed;
   for (let at = 0; at < text.length; at++) {
     sum = Math.imul(sum ^ text.charCodeAt(at), 0x0100_0193);

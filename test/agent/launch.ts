@@ -35,7 +35,7 @@ export async function createAgentWorkspace(): Promise<AgentWorkspace> {
     bundle: true,
     platform: 'node',
     format: 'esm',
-    target: 'node20',
+    target: 'node26',
     logLevel: 'error',
   });
   const systemctl = join(path, 'systemctl');

@@ -21,7 +21,10 @@ beforeEach(() => {
   chmodSync(place, 0o755);
   writeFileSync(
     join(place, 'start'),
-    script.replaceAll('/run/farm-agent', place).replaceAll('/usr/bin/node', 'echo node'),
+    script
+      .replaceAll('/run/farm-agent', place)
+      .replace('$runtime/bin/node', "'echo node'")
+      .replace('$runtime/node/version', '/'),
     { mode: 0o755 },
   );
   for (const name of [...Object.keys(quickTools), 'mtop']) symlinkSync('start', join(place, name));

@@ -1,5 +1,5 @@
 // Tests how modprobe.d of an image and of overlays reaches the initramfs, and what doctor says where it cannot.
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -24,26 +24,20 @@ beforeAll(async () => {
   makeSmallFarm(top, [
     'name: lab',
     'networks: { main: { interface: eth1, address: 10.11.0.1/24 } }',
-    'profiles: { default: { image: new, kernel_args: [quiet] }, old: { image: old } }',
+    'profiles: { default: { image: new, kernel_args: [quiet] } }',
     'nodes:',
     '  n1: { id: 1, mac: "52:54:00:00:00:01", ip: 10.11.0.11 }',
     '  n2: { id: 2, mac: "52:54:00:00:00:02", ip: 10.11.0.12 }',
-    '  n3: { id: 3, mac: "52:54:00:00:00:03", ip: 10.11.0.13, profile: old }',
   ]);
-  for (const name of ['new', 'old']) {
-    versions.set(name, `${name}/${await makeImage(join(top, 'images'), { name, files })}`);
-    const file = (path: string): string => join(top, 'images', name, 'current', path);
-    const empty = { offset: 0, bytes: 0, needs: [] };
-    writeFileSync(file('initramfs.parts'), '');
-    writeFileSync(
-      file('initramfs.json'),
-      JSON.stringify({ base: empty, modules: { ixgbe: empty, r8169: empty, bonding: empty } }),
-    );
-    const manifest = JSON.parse(readFileSync(file('manifest.json'), 'utf8'));
-    if (name === 'new')
-      manifest.initramfs.modprobe = ['options ixgbe allow_unsupported_sfp=1', 'options bonding max_bonds=0'];
-    writeFileSync(file('manifest.json'), JSON.stringify(manifest));
-  }
+  const initramfs = { modprobe: ['options ixgbe allow_unsupported_sfp=1', 'options bonding max_bonds=0'] };
+  versions.set('new', `new/${await makeImage(join(top, 'images'), { name: 'new', files, initramfs })}`);
+  const file = (path: string): string => join(top, 'images/new/current', path);
+  const empty = { offset: 0, bytes: 0, needs: [] };
+  writeFileSync(file('initramfs.parts'), '');
+  writeFileSync(
+    file('initramfs.json'),
+    JSON.stringify({ base: empty, modules: { ixgbe: empty, r8169: empty, bonding: empty } }),
+  );
 });
 afterAll(() => rmSync(top, { recursive: true }));
 
@@ -94,14 +88,13 @@ test.each<[string, Record<string, string>, string]>([
     'modprobe.blacklist=r8169 ',
   ],
 ])('the command line has %s', (_what, texts, args) => {
-  expect(argumentsWith(texts)).toEqual([`${args}quiet`, `${args}quiet`, '']);
+  expect(argumentsWith(texts)).toEqual([`${args}quiet`, `${args}quiet`]);
 });
 
 test('a tagged file is for its node alone', () => {
   expect(argumentsWith({ 'a.conf': 'options r8169 a=1', 'a.conf$$HOST=n2$$': 'options r8169 a=2' })).toEqual([
     'r8169.a=1 quiet',
     'r8169.a=2 quiet',
-    '',
   ]);
 });
 
@@ -112,7 +105,6 @@ test('doctor names the rules that have no effect', () => {
   expect(moduleOptionFindings(loadFarm(top), overlay).map(({ message, hint }) => `${message}; ${hint}`)).toEqual([
     expect.stringMatching(/^\/etc\/modprobe.d\/a.conf: `softdep` for r8169 has no effect.*; use `options`/),
     expect.stringMatching(/`alias` for ixgbe .*put the file into image new$/),
-    expect.stringMatching(/ixgbe.conf: `options` for ixgbe .*; build or import image old again$/),
   ]);
 });
 

@@ -41,7 +41,6 @@ describe('an unprivileged container', { timeout: 3_600_000 }, () => {
   it('builds the image and boots the demo as root', async () => {
     const output = await typed('npm run demo');
     expectCluster(output);
-    expect(output).not.toContain('without a snapshot');
   });
 
   it('names the privileges that a lab, or a build, lacks', async () => {

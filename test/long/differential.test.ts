@@ -42,7 +42,7 @@ async function boot(): Promise<Guest> {
 test('random programs run alike at home and moved while the kernel swaps', { timeout: 2000 * seconds }, async () => {
   const guest = await boot();
   onTestFinished(() => guest.off());
-  const command = `sh /differential/short-of-memory.sh node /differential/main.mjs '${JSON.stringify(options)}'`;
+  const command = `sh /differential/short-of-memory.sh /usr/lib/farm/runtime/bin/node /differential/main.mjs '${JSON.stringify(options)}'`;
   // In the session of process 1, an orphan's exit would hang up a group in which the test has stopped a process.
   await guest.run(`setsid --wait ${command} > /tmp/report`, seconds);
   const counters = await guest.run(`grep -E '^(pswpin|thp_fault_alloc|thp_split_page) ' /proc/vmstat

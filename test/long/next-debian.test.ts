@@ -24,7 +24,7 @@ const nodes = twoNodesOf('next-debian', recipe, (directory) => {
 it('the image has all loaders, and the memory test', () => {
   const path = join(nodes.directory(), 'images/next-debian/current/manifest.json');
   const { kernel, packages, missingLoaders }: ImageManifest = JSON.parse(readFileSync(path, 'utf8'));
-  const versions = ['systemd', 'nodejs', 'criu', 'podman', 'openssh-client', 'nfs-kernel-server'];
+  const versions = ['systemd', 'criu', 'podman', 'openssh-client', 'nfs-kernel-server'];
   console.log(`Linux ${kernel.release}, ${versions.map((name) => `${name} ${packages[name]}`).join(', ')}`);
   expect(missingLoaders).toBeUndefined();
 });
@@ -35,7 +35,7 @@ it("farm starts this release's mountd and nfsd, which then serve a directory", a
   const on = (line: string) => nodes.on('n2', line);
   await on('mkdir /run/farm-nfsd /run/served; echo here >/run/served/file');
   await on('systemctl start proc-fs-nfsd.mount nfsdcld; exportfs -o fsid=0,ro 127.0.0.1:/run/served');
-  expect(await on('node /opt/serve-nfs.mjs 2>/dev/null')).toBe('serving');
+  expect(await on('/usr/lib/farm/runtime/bin/node /opt/serve-nfs.mjs 2>/dev/null')).toBe('serving');
   expect(
     await on(
       'mount -t nfs4 -o soft,port=$(cut -d " " -f 2 /proc/fs/nfsd/portlist | tail -n 1) 127.0.0.1:/ /mnt && ls /mnt',

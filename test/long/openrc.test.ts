@@ -11,7 +11,7 @@ it('an OpenRC root boots, and its agent reports the node as up', async () => {
   const directory = makeFarm('openrc-test');
   useOwnImages(directory, 'debian-13');
   const root = join(directory, 'root.tar');
-  const packages = 'sysvinit-core,openrc,nodejs,kmod,iproute2';
+  const packages = 'sysvinit-core,openrc,kmod,iproute2';
   execFileSync(
     'mmdebstrap',
     ['--quiet', '--variant=apt', `--include=${packages}`, 'trixie', root, hostMirror('debian')],

@@ -61,17 +61,6 @@ describe('diskless machines', () => {
     console.log(`the agent of n1 was a member ${((started - began) / 1e6).toFixed(1)} s after its start`);
   });
 
-  it("start their agent from the image's snapshot, if it matches this agent", async () => {
-    const [served, used] = (
-      await onConsole(
-        lab,
-        'n1',
-        'for f in /usr/lib/farm/agent.snapshot /run/farm/snapshot-works; do [ -e $f ]; echo $?; done',
-      )
-    ).split('\n');
-    expect(used).toBe(served);
-  });
-
   it('each have their own view of the shared root, with tags hidden', async () => {
     for (const name of ['n1', 'n2']) {
       expect(await onConsole(lab, name, 'hostname; cat /etc/hostname; ls /etc | grep -c "[$]" || true')).toBe(

@@ -27,10 +27,7 @@ const image = { ...stored, manifest: manifestOf(stored) };
 describe('a built image', () => {
   test('has everything a node needs to boot, under a content-derived name', () => {
     expect(image.version).toBe(versionOf(image.manifest.contents));
-    expect(
-      [...new Set(readdirSync(image.directory).map((name) => name.replace(/^agent-\w+/, 'agent')))].sort(),
-    ).toEqual([
-      'agent.snapshot',
+    expect(readdirSync(image.directory).sort()).toEqual([
       'boot.pack',
       'boot.pack.pieces',
       'closed.squashfs',
@@ -63,7 +60,7 @@ describe('a built image', () => {
       'undionly.kpxe',
     ]);
     expect(Object.keys(image.manifest.packages)).toEqual(
-      expect.arrayContaining(['systemd-sysv', 'udev', 'nodejs', 'kmod', 'iproute2']),
+      expect.arrayContaining(['systemd-sysv', 'udev', 'kmod', 'iproute2']),
     );
     expect(image.manifest.packages).not.toHaveProperty('initramfs-tools');
     expect(image.manifest.lostAttributes).not.toContainEqual(expect.stringMatching(/bin\//));
@@ -88,8 +85,12 @@ describe('a built image', () => {
   });
 
   test('works as a chroot', () => {
-    const { stdout } = spawnSync('chroot', [join(image.directory, 'root'), '/usr/bin/node', '--version']);
-    expect(stdout.toString()).toMatch(/^v2\d\./);
+    const { stdout } = spawnSync('chroot', [
+      join(image.directory, 'root'),
+      '/usr/lib/farm/runtime/bin/node',
+      '--version',
+    ]);
+    expect(stdout.toString()).toBe(`v${image.manifest.nodejs}\n`);
   });
 });
 

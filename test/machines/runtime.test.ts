@@ -1,4 +1,4 @@
-// The runtime that an import takes from the default image runs in a root that has nothing else. No QEMU.
+// The Perl and CRIU that an import takes from the default image run in a root that has nothing else. No QEMU.
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -42,12 +42,6 @@ function inRoot(program: string, ...args: readonly string[]): string {
   return execFileSync('/usr/bin/unshare', command, { encoding: 'utf8', env: { LD_LIBRARY_PATH: '/usr/lib64' } });
 }
 
-it("Node.js runs with its own modules, whatever the user's LD_LIBRARY_PATH", () => {
-  const line =
-    "import('node:crypto').then(({ randomUUID }) => console.log(randomUUID().length, new Headers().has('a')))";
-  expect(inRoot('node', '-e', line)).toBe('36 false\n');
-});
-
 it("Perl finds its own modules first, and farm's users", () => {
   const modules = ['POSIX', 'Socket', 'Errno', 'Config', 'Cwd', 'File::Path', 'IO::Socket::UNIX'].map(
     (name) => `-M${name}`,
@@ -63,5 +57,5 @@ it('a further image gets only the files of the programs that it lacks', () => {
   const { programs, files } = collectRuntime([view], ['criu']);
   expect(programs).toEqual(['criu']);
   expect([...files.keys()]).toEqual(expect.arrayContaining(['ld.so', 'bin/criu', 'lib/libc.so.6', 'licenses/criu']));
-  expect([...files.keys()].filter((path) => /^(lib\/libnode|node\/|perl\/)/.test(path))).toEqual([]);
+  expect([...files.keys()].filter((path) => /^(node|perl)\//.test(path))).toEqual([]);
 });

@@ -55,7 +55,7 @@ beforeEach(() => {
   writeFileSync(join(directory, 'farm.yaml'), text);
   const live = new LiveFarm({ directory, builtinOverlays: [top], programFiles: [], log: silentLog });
   const bootTracker = new BootTracker(live, clock, silentLog, {
-    images: { current: () => undefined, registersKey: () => false },
+    images: { current: () => undefined },
     servesDhcp: true,
   });
   actions = new BootActions(live, silentLog);

@@ -30,9 +30,9 @@ import { farmRoutes, type RouteParts } from '../../src/server/routes.ts';
 import { idleReport } from '../cluster/reports.ts';
 
 const mac = '52:54:00:00:00:01';
+const image = 'debian-13/0123456789ab';
 const bootKey = '0123456789abcdef'.repeat(4);
 let now: number;
-let image: string;
 let top: string;
 let live: LiveFarm;
 let node: Node;
@@ -42,7 +42,7 @@ let routes: HttpRoutes;
 
 function start(servesDhcp = true): void {
   const clock = { now: () => now };
-  const images = { current: () => image, registersKey: (version: string) => !version.startsWith('old/') };
+  const images = { current: () => image };
   bootTracker = new BootTracker(live, clock, silentLog, { images, servesDhcp });
   actions = new BootActions(live, silentLog);
   const plan = (of: Node, action?: BootAction) =>
@@ -118,7 +118,6 @@ async function getsReinstall(): Promise<boolean> {
 describe.each(['full', 'proxy', 'off'])('with dhcp: %s', (mode) => {
   beforeEach(() => {
     now = Date.UTC(2026, 0, 1);
-    image = 'debian-13/0123456789ab';
     top = mkdtempSync(join(tmpdir(), 'farm-calls-'));
     const directory = join(top, 'lab');
     initFarm(directory, { interface: 'eth1', address: '10.11.0.1/24' }, []);
@@ -171,11 +170,6 @@ describe.each(['full', 'proxy', 'off'])('with dhcp: %s', (mode) => {
       await restart();
       expect(hasRoot()).toBe(true);
     }
-    // The next boot registers no key, so only DHCP can show it.
-    image = 'old/0123456789ab';
-    expect(hasRoot()).toBe(mode !== 'off');
-    dhcp(68);
-    expect(hasRoot()).toBe(false);
   });
 
   it('an unsigned report gets no commands', async () => {
@@ -226,18 +220,6 @@ describe.each(['full', 'proxy', 'off'])('with dhcp: %s', (mode) => {
     expect(await getsReinstall()).toBe(false);
   });
 
-  it("an old image boots without farm's DHCP, even if it was current when a new initramfs registered", async () => {
-    await stop();
-    start(false);
-    image = 'old/0123456789ab';
-    bootTracker.registeredKey(node, bootKey);
-    await call(signedStage('up', '10.00'));
-    expect(await getsReinstall()).toBe(false);
-    now += 21_000;
-    await call('/stage?stage=failed');
-    expect([stage(), await getsReinstall()]).toEqual(['failed', true]);
-  });
-
   it('a signed stage is accepted once, and silence does not unlock the reinstall program', async () => {
     bootTracker.registeredKey(node, bootKey);
     expect(await getsReinstall()).toBe(true);
@@ -255,16 +237,6 @@ describe.each(['full', 'proxy', 'off'])('with dhcp: %s', (mode) => {
     expect(stage()).toBe('silent');
     await call(signedStage('leaving', '12.00'));
     expect(stage()).toBe('leaving');
-  });
-
-  it('a node can go back to an image that does not sign', async () => {
-    bootTracker.registeredKey(node, bootKey);
-    await call(signedStage('up', '10.00'));
-    image = 'old/0123456789ab';
-    now += 21_000;
-    if (mode !== 'off') dhcp(68);
-    await call('/stage?stage=failed');
-    expect([stage(), await getsReinstall()]).toEqual(['failed', true]);
   });
 
   it('a boot consumes a one-shot action, but a user fetching the menu does not', async () => {

@@ -55,7 +55,7 @@ async function serve({ init = [], node = {}, dhcp = 'full', withoutChoice = fals
   const live = new LiveFarm({ directory, builtinOverlays: [], programFiles: [], log: silentLog });
   const { farm } = live.published;
   const log = vi.fn();
-  const images = { current: () => 'debian-13/0123456789ab', registersKey: () => false };
+  const images = { current: () => 'debian-13/0123456789ab' };
   const bootTracker = new BootTracker(live, clock, log, { images, servesDhcp: true });
   const actions = new BootActions(live, silentLog);
   let boots = new FirmwareBoots(actions, clock);

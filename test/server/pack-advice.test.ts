@@ -21,7 +21,7 @@ test('a node skips the pack only while no other has begun a boot lately, or offe
   ]);
   let now = 1e12;
   const live = new LiveFarm({ directory, builtinOverlays: [], programFiles: [], log: silentLog });
-  const images = { current: () => undefined, registersKey: () => false };
+  const images = { current: () => undefined };
   const bootTracker = new BootTracker(live, { now: () => now }, silentLog, { images, servesDhcp: true });
   onTestFinished(async () => {
     await bootTracker.close();

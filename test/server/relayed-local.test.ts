@@ -37,7 +37,7 @@ it.each([
   const wiring = new Wiring({ ...unused, directory, only: ['dhcp'], scriptTemplate, openPage, log, clock });
   onTestFinished(() => wiring.stopWatching());
   const { live, actions, bootTracker } = wiring.state;
-  for (const method of ['isRunning', 'registersKey'] as const)
+  for (const method of ['isRunning', 'hasBootKey'] as const)
     vi.spyOn(bootTracker.sessions, method).mockReturnValue(true);
   const nodes = live.published.farm.nodes.map(identityText);
   await actions.take({ id: '1', nodes, action: 'local', once: true }, clock.now());

@@ -65,7 +65,7 @@ ${moreNodes}`,
   );
   const live = new LiveFarm({ directory, builtinOverlays: [], programFiles: [], log: silentLog });
   const log = vi.fn();
-  const images = { current: () => version, registersKey: () => false };
+  const images = { current: () => version };
   const neighbourMac = (address: Ipv4) => arp.get(address);
   const bootTracker = new BootTracker(live, clock, log, { images, servesDhcp: true, servesBootFiles, neighbourMac });
   const actions = new BootActions(live, silentLog);

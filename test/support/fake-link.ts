@@ -1,6 +1,6 @@
 // An in-memory network whose streams a test can cut, losing the bytes in flight.
 import type { Duplex } from 'node:stream';
-import { duplexPair } from '../../src/base/duplex-pair.ts';
+import { duplexPair } from 'node:stream';
 import { FarmError } from '../../src/base/errors.ts';
 import { encodeFailure } from '../../src/cluster/link/calls.ts';
 import type { Link } from '../../src/cluster/link/link.ts';

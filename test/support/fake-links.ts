@@ -1,6 +1,6 @@
 // Connects several agents in one process, with calls and streams that a test can deliver or drop.
 import type { Duplex } from 'node:stream';
-import { duplexPair } from '../../src/base/duplex-pair.ts';
+import { duplexPair } from 'node:stream';
 import { FarmError } from '../../src/base/errors.ts';
 import type { Link } from '../../src/cluster/link/link.ts';
 

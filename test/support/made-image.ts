@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { mkdirSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { formatMtree } from '../../src/image/formats/mtree.ts';
-import { type ImageManifest, versionOf } from '../../src/image/manifest.ts';
+import { type ImageManifest, type InitramfsFacts, manifestFormat, versionOf } from '../../src/image/manifest.ts';
 import { type NewVersionLink, openBuildDirectory, publish } from '../../src/image/publish.ts';
 import { RootWriter } from '../../src/image/root/root-writer.ts';
 
@@ -21,7 +21,9 @@ export interface MadeImage {
   /** Milliseconds since the epoch. */
   readonly built?: number;
   readonly link?: NewVersionLink;
-  readonly initramfs?: Partial<ImageManifest['initramfs']>;
+  readonly initramfs?: Partial<InitramfsFacts>;
+  /** Makes it as an older farm would. */
+  readonly isOutdated?: boolean;
 }
 
 const epoch = 1_750_000_000;
@@ -40,6 +42,7 @@ export async function makeImage(
     missingLoaders,
     link,
     initramfs,
+    isOutdated,
   }: MadeImage,
 ): Promise<string> {
   const directory = join(images, name);
@@ -72,15 +75,24 @@ export async function makeImage(
     ]),
   );
   const manifest: ImageManifest = {
-    hashesTimes: true,
     name,
-    format: 1,
+    format: isOutdated ? 1 : manifestFormat,
     suite: 'trixie',
     epoch,
     kernel: { release, package: 'linux-image-amd64', packageVersion: '6.12.1-1' },
     contents,
     root: { paths: entries.length, bytes: root.bytes },
-    initramfs: { modules: 0, unpackedBytes: 9, ...initramfs },
+    initramfs: {
+      modules: 0,
+      unpackedBytes: 9,
+      choice: 'all',
+      lacksFirmware: [],
+      modprobe: [],
+      usesPeers: false,
+      opensTunnel: false,
+      makesBond: false,
+      ...initramfs,
+    },
     packages,
     bootPackages: { ipxe: '1.21' },
     lostAttributes: [],

@@ -167,7 +167,7 @@ for (let r = 1; !existsSync('${stop}'); r++) {
 console.log('done');
 for (const worker of workers) await worker.terminate();
 `,
-    command: `node --max-semi-space-size=1 ${files}/threads.mjs`,
+    command: `/usr/lib/farm/runtime/bin/node --max-semi-space-size=1 ${files}/threads.mjs`,
     lines: () => (round) => `${round} ${4 * round} ${2000 * round}`,
   },
   {

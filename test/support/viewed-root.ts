@@ -143,7 +143,10 @@ export const suse: Files = {
   'usr/lib/pam.d/common-password': 'password required pam_unix.so\n',
 };
 
-export const runtime: Files = emptyFiles('usr/lib/farm/runtime', 'ld.so bin/node bin/perl bin/criu');
+export const runtime: Files = emptyFiles(
+  'usr/lib/farm/runtime',
+  'ld.so bin/node node/ld.so node/version bin/perl bin/criu',
+);
 
 export function slurmIn(plugins: string, version: string): Files {
   return {

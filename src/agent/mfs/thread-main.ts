@@ -1,4 +1,4 @@
-// Entry point of the files thread. It has a bundle of its own, since a thread cannot start from the agent's snapshot.
+// Entry point of the files thread. It has a bundle of its own, which starts faster than the agent's.
 import { loadKoffiFromCopyIn } from '../../base/installed/koffi.ts';
 import { serveFilesThread } from './files-thread.ts';
 

@@ -102,7 +102,7 @@ function mosctl(
     const env = { ...process.env, FARM_HPC: hpc };
     const child = execFile(
       process.execPath,
-      [...snapshotFlags(), tools, 'mosctl', ...words],
+      [tools, 'mosctl', ...words],
       { env, timeout: commandTimeoutMs },
       (error, out, errorText) => {
         const stopped = `mosctl was stopped after ${commandTimeoutMs / 1000} s; the node may be overloaded, so try again\n`;
@@ -111,12 +111,6 @@ function mosctl(
       },
     );
   });
-}
-
-/** Returns the flags that reuse this agent's startup snapshot, if any. */
-function snapshotFlags(): readonly string[] {
-  const at = process.execArgv.indexOf('--snapshot-blob');
-  return at < 0 ? [] : process.execArgv.slice(at, at + 2);
 }
 
 async function post({ server, port }: CommandRunnerOptions, body: string): Promise<void> {

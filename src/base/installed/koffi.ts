@@ -6,8 +6,8 @@ import { fileURLToPath } from 'node:url';
 import type * as Koffi from 'koffi';
 import { errorMessage, FarmError } from '../errors.ts';
 
-/** The binaries that nodes get. Images are x86-64. */
-export const koffiForNodes = { glibc: 'koffi-x64-glibc.node', musl: 'koffi-x64-musl.node' } as const;
+/** The binary that nodes get. Their runtime is for x86-64, and has glibc. */
+export const koffiForNodes = 'koffi-x64-glibc.node';
 
 let loaded: typeof Koffi | undefined;
 let copyDirectory: string | undefined;
@@ -54,8 +54,7 @@ function load(): typeof Koffi {
 }
 
 function findBinary(): string {
-  const libc = readFileSync('/proc/self/maps', 'latin1').includes('/ld-musl-') ? 'musl' : 'glibc';
-  const name = `koffi-${process.arch}-${libc}.node`;
+  const name = `koffi-${process.arch}-glibc.node`;
   const here = import.meta.url;
   const directories = here.endsWith('.ts') ? ['../../../dist/native/'] : ['./', '../native/'];
   const found = directories.map((each) => fileURLToPath(new URL(each + name, here))).find((path) => existsSync(path));

@@ -1,10 +1,10 @@
-// Names the runtime that an import adds to a root without Node.js, Perl or CRIU. Shell scripts repeat these paths.
+// Names an image's runtime: farm's Node.js, and Perl and CRIU if the root lacks them. Shell scripts repeat these paths.
 import { existsSync } from 'node:fs';
 
-/** Its path in a root. Changing the length breaks image/formats/elf-relocation.ts. */
+/** Its path in a root. It must fit in the place of a path in Perl (image/distros/runtime.ts). */
 export const runtimeDirectory = 'usr/lib/farm/runtime';
 
-/** Has only the programs that the root lacks, so it comes first in the PATH of farm's own programs. */
+/** Its programs, which come first in the PATH of farm's own. */
 export const runtimePrograms = `/${runtimeDirectory}/bin`;
 
 /** Returns the Perl that farm's programs use on this node. */

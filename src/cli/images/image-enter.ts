@@ -11,8 +11,10 @@ import { commitChanges, prepareCommit } from '../../image/build/commit-changes.t
 import { hasChanges, lendAptConfig, openChroot, requireRoot, runInChroot } from '../../image/build/enter.ts';
 import { findNfsLimitations } from '../../image/build/nfs-limitations.ts';
 import { translateImageError } from '../../image/failure.ts';
+import { isOutdated } from '../../image/manifest.ts';
 import { openBuildDirectory, removeBuild } from '../../image/publish.ts';
-import { findVersion, manifestOf } from '../../image-store/stored-images.ts';
+import { currentImages, findVersion, manifestOf } from '../../image-store/stored-images.ts';
+import { moduleChoiceOf } from '../../migrations/old-manifests.ts';
 import { imageKeyFile } from '../../server/node-files.ts';
 import { currentVersion, followIds } from '../id-warnings.ts';
 import { openInterrupts } from '../interrupts.ts';
@@ -100,6 +102,8 @@ async function enter(farm: string, reference: string, argv: readonly string[], o
         from,
         building,
         imageDirectory,
+        modules: moduleChoiceOf(from.manifest),
+        update: isOutdated(from.manifest) ? { images: currentImages(farm) } : undefined,
         signingKey,
         link: linkFor(options),
         onProgress,

@@ -10,7 +10,6 @@ import type { Farm } from '../../config/farm.ts';
 import { imageSecretFindings } from '../../doctor/images/image-secrets.ts';
 import { openTrial } from '../../doctor/imported-image/image-trial.ts';
 import type { Feature } from '../../feature.ts';
-import type { KernelDonor } from '../../image/boot/kernel-from.ts';
 import { importImage, publishStep } from '../../image/build/import.ts';
 import { type ImageFacts, type ReportRow, reportOn } from '../../image/distros/report.ts';
 import { serverObstacle } from '../../image/distros/trials/sandbox.ts';
@@ -18,7 +17,7 @@ import { resolveImportSource } from '../../image/oci/import-source.ts';
 import { parsePlatform } from '../../image/oci/select.ts';
 import { findIneffectiveFiles } from '../../image/root/ineffective-files.ts';
 import { readImageKey } from '../../image/sign.ts';
-import { findVersion, manifestOf, newImageName, storedImages } from '../../image-store/stored-images.ts';
+import { currentImages, findVersion, manifestOf, newImageName } from '../../image-store/stored-images.ts';
 import { imageKeyFile } from '../../server/node-files.ts';
 import { currentVersion, followIds } from '../id-warnings.ts';
 import { openInterrupts } from '../interrupts.ts';
@@ -148,12 +147,6 @@ function parseGigabytes(text: string): number {
     `${JSON.stringify(text)} is not a valid size`,
     'give a number of gigabytes, e.g. --max-size 100',
   );
-}
-
-function currentImages(farm: string): readonly KernelDonor[] {
-  return storedImages(farm)
-    .flatMap(({ versions, current }) => versions.filter(({ version }) => version === current))
-    .flatMap(({ directory, manifest }) => (manifest === undefined ? [] : { directory, manifest }));
 }
 
 /** The inputs of the table with which the command ends. */

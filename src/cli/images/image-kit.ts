@@ -3,8 +3,9 @@ import { existsSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { Command } from 'commander';
 import { FarmError } from '../../base/errors.ts';
-import { imageDonor } from '../../image/distros/donor.ts';
+import { imageDonor, rootsOf } from '../../image/distros/donor.ts';
 import { writeKit } from '../../image/distros/kit.ts';
+import { findNode } from '../../image/distros/nodejs.ts';
 import { translateImageError } from '../../image/failure.ts';
 import { findVersion, manifestOf } from '../../image-store/stored-images.ts';
 import { buildWithProgress } from '../build-image.ts';
@@ -32,7 +33,7 @@ export function imageKit(): Command {
       });
       try {
         const donor = imageDonor({ directory: stored.directory, manifest: manifestOf(stored) });
-        const programs = await writeKit(donor, file, interrupts.signal);
+        const programs = await writeKit(donor, findNode(undefined, rootsOf([donor])), file, interrupts.signal);
         console.log(`${file}: ${sizeText(statSync(file).size)}, with loaders, busybox, ${programs.join(', ')}`);
         console.log('next, on the other server: farm image import NAME SOURCE --kit FILE');
       } catch (error) {

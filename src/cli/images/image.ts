@@ -16,6 +16,7 @@ import { imageImport } from './image-import.ts';
 import { imageKit } from './image-kit.ts';
 import { imageList } from './image-list.ts';
 import { imageRecipe } from './image-recipe.ts';
+import { imageUpdate } from './image-update.ts';
 import { linkFor, type StageOption, stagedNote, stageOption } from './stage-option.ts';
 
 export function imageCommand(features: readonly Feature[] = []): Command {
@@ -23,23 +24,31 @@ export function imageCommand(features: readonly Feature[] = []): Command {
     .description('build an image and make it current; nodes get it at their next boot')
     .argument('[recipe]', 'name of a built-in or custom recipe, or its path', 'debian-13')
     .option('--kernel <package>', "override the recipe's kernel package")
+    .option('--kit <file>', 'take Node.js from this file of farm image kit')
     .option('--sign', "sign with the farm's image key, creating it if needed; all later builds are signed too")
     .addOption(stageOption())
-    .action(async (recipe: string, options: Pick<BuildChoices, 'sign' | 'kernel'> & StageOption, command: Command) => {
-      const directory = farmDirectory(command);
-      requireRecipe(directory, recipe);
-      const unreached = command.args.length === 0 ? otherImageFindings(loadFarm(directory), recipe) : [];
-      // Before the build, so that it can be interrupted, and again where its output does not bury them.
-      printWarnings(unreached);
-      const { name } = await buildWithProgress(directory, recipe, { ...options, link: linkFor(options) });
-      printWarnings(unreached);
-      if (options.stage === true) console.log(stagedNote(directory, name));
-      else console.log('next: farm doctor; nodes whose profile names this image get it at their next start');
-    });
+    .action(
+      async (
+        recipe: string,
+        options: Pick<BuildChoices, 'sign' | 'kernel' | 'kit'> & StageOption,
+        command: Command,
+      ) => {
+        const directory = farmDirectory(command);
+        requireRecipe(directory, recipe);
+        const unreached = command.args.length === 0 ? otherImageFindings(loadFarm(directory), recipe) : [];
+        // Before the build, so that it can be interrupted, and again where its output does not bury them.
+        printWarnings(unreached);
+        const { name } = await buildWithProgress(directory, recipe, { ...options, link: linkFor(options) });
+        printWarnings(unreached);
+        if (options.stage === true) console.log(stagedNote(directory, name));
+        else console.log('next: farm doctor; nodes whose profile names this image get it at their next start');
+      },
+    );
   const command = new Command('image').description('manage node images (root file systems)').addCommand(build);
   const subcommands = [
     imageRecipe(),
     imageImport(features),
+    imageUpdate(),
     imageKit(),
     imageList(features),
     imageUse(),

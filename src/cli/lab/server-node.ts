@@ -1,7 +1,8 @@
-// Lends this machine's Node.js to the virtual machine of a lab's server, because that of a node image is too old for it.
+// Lends this machine's Node.js to the virtual machine of a lab's server. The one in its image may be older.
 import { copyFileSync, mkdirSync, realpathSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
+import { loadedLibraries } from '../../image/distros/nodejs.ts';
 
 /** These belong to the loader that starts the program, so the image's own are used. */
 const partsOfGlibc = /^(?:ld-linux|linux-vdso|libnss_|lib(?:c|m|dl|rt|pthread|resolv|util)\.so)/;
@@ -16,11 +17,10 @@ export function copyNode(directory: string): void {
     );
   for (const name of ['bin', 'lib']) mkdirSync(join(directory, name), { recursive: true });
   copyFileSync(realpathSync(process.execPath), join(directory, 'bin/node'));
-  for (const path of loadedLibraries()) copyFileSync(path, join(directory, 'lib', basename(path)));
+  for (const path of loadedLibraries().filter(isNeeded)) copyFileSync(path, join(directory, 'lib', basename(path)));
 }
 
 /** Native modules, whose names end in `.node`, come with farm. */
-function loadedLibraries(): readonly string[] {
-  const { sharedObjects } = process.report.getReport() as { readonly sharedObjects: readonly string[] };
-  return sharedObjects.filter((path) => /\.so(?:\.\d+)*$/.test(path) && !partsOfGlibc.test(basename(path)));
+function isNeeded(path: string): boolean {
+  return /\.so(?:\.\d+)*$/.test(path) && !partsOfGlibc.test(basename(path));
 }

@@ -56,7 +56,7 @@ function statusText(status: FarmStatus, now: number, paragraphs: readonly Paragr
   if (status.configRejected === true)
     lines.push('farm serve has rejected farm.yaml and uses the last good version. To see why, run: farm doctor\n\n');
   for (const { check, reason, hint, isUrgent } of status.problems ?? [])
-    if (check === disruptionCheck || isUrgent === true) lines.push(`${reason}\n  ${hint}\n\n`);
+    if (check === disruptionCheck || check === 'upgrade' || isUrgent === true) lines.push(`${reason}\n  ${hint}\n\n`);
   const [damaged, ...more] = status.damaged ?? [];
   if (damaged !== undefined)
     lines.push(

@@ -46,7 +46,7 @@ import {
   missingDeputyFinding,
   missingPackFinding,
   nativeModuleFindings,
-  oldImageFinding,
+  noBootPackFinding,
   programFinding,
 } from '../../doctor/server/programs.ts';
 import { unitFindings } from '../../doctor/server/units.ts';
@@ -76,7 +76,7 @@ export const coreChecks: readonly DoctorCheck<CoreContext>[] = [
   () => (hasDeputyProgram() ? [] : [missingDeputyFinding]),
   () => (hasCriuLibrary() ? [] : [missingCriuLibraryFinding]),
   ({ farm }) =>
-    packProgram() === undefined ? [missingPackFinding] : imagesLacking(farm, 'usesPeers').map(oldImageFinding),
+    packProgram() === undefined ? [missingPackFinding] : imagesLacking(farm, 'usesPeers').map(noBootPackFinding),
   ({ facts }) => privilegeFindings(facts),
   ({ farm, facts }) => networkFindings(farm, facts),
   ({ facts }) => serviceFindings(facts),

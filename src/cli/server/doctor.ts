@@ -27,7 +27,7 @@ import { imagesOf } from '../../overlays/file-owners.ts';
 import { directoryNote } from '../directory-note.ts';
 import { fetchStatus } from '../farm-status.ts';
 import { farmDirectory } from '../options.ts';
-import { builtinOverlays } from '../package.ts';
+import { builtinOverlays, version } from '../package.ts';
 import { type JsonOption, report } from '../report.ts';
 import { table } from '../text.ts';
 import { coreChecks } from './doctor-checks.ts';
@@ -67,7 +67,7 @@ export function doctorCommand(features: readonly Feature[]): Command {
       }
       const trial = trialOverlay(farm, directory, builtinOverlays);
       const names = [...new Set(bootingProfiles(farm).map(({ image }) => image))];
-      const { damaged, misplaced } = imageFaults({ directory, names, overlay: trial.files });
+      const { damaged, misplaced, outdated } = imageFaults({ directory, names, overlay: trial.files });
       const status = await fetchStatus(directory);
       const { faults = [...trial.faults, ...misplaced] } = status;
       const facts = {
@@ -77,6 +77,8 @@ export function doctorCommand(features: readonly Feature[]): Command {
         })),
         isServiceEnabled: isServiceEnabled(directory),
         damagedImages: [...withheldImages(farm), ...damaged],
+        // An update must wait for the new server, since an old one may not know how to serve its result.
+        outdatedImages: status.serving && status.version !== version() ? [] : outdated,
       };
       const bottlenecks = uncuredBottlenecks(farm, activity.bottlenecks);
       const findings: Finding[] = [];

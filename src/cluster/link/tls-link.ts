@@ -9,6 +9,7 @@
 import { once } from 'node:events';
 import { createServer, isIP, type Server, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
+import { duplexPair } from 'node:stream';
 import {
   connect as connectTls,
   createServer as createTlsServer,
@@ -17,7 +18,6 @@ import {
   type TLSSocketOptions,
 } from 'node:tls';
 import { type Ipv4, ipv4FromPeer } from '../../base/addresses.ts';
-import { duplexPair } from '../../base/duplex-pair.ts';
 import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { linkKey, type PairKeys } from '../key.ts';

@@ -23,7 +23,6 @@ export function moduleOptionFindings(farm: Farm, overlay: readonly OverlayFile[]
 
 function findingOf({ rule: { path, command, module }, why }: IgnoredRule, image: string): Finding {
   const hints = {
-    old: `build or import image ${image} again`,
     command: 'use `options` or `blacklist`, which the initramfs applies',
     argument: `this line cannot go on the kernel command line; put the file into image ${image}`,
   };

@@ -3,6 +3,7 @@
 import type { Farm } from '../../config/farm.ts';
 import type { DamagedImage } from '../../image/manifest.ts';
 import { makeImageHint } from '../../image-store/make-image-hint.ts';
+import { type OutdatedImage, outdatedImageProblem } from '../../image-store/outdated-images.ts';
 import { bootingProfiles } from '../booting-nodes.ts';
 import type { Finding } from '../finding.ts';
 
@@ -10,12 +11,13 @@ export interface ImageFacts {
   /** Names of images that were built. */
   readonly builtImages: ReadonlySet<string>;
   readonly damagedImages?: readonly DamagedImage[];
+  readonly outdatedImages?: readonly OutdatedImage[];
   /** Names of built images that have no squashfs. */
   readonly unpackedImages?: readonly string[];
 }
 
 export function imageFindings(farm: Farm, facts: ImageFacts): readonly Finding[] {
-  const { builtImages, damagedImages = [], unpackedImages = [] } = facts;
+  const { builtImages, damagedImages = [], outdatedImages = [], unpackedImages = [] } = facts;
   const booting = bootingProfiles(farm);
   const wanted = new Set([...farm.profiles, ...booting].map(({ image }) => image));
   const unused = [...builtImages].filter((image) => !wanted.has(image));
@@ -39,6 +41,10 @@ export function imageFindings(farm: Farm, facts: ImageFacts): readonly Finding[]
         message: 'the image has no squashfs, so nodes with `root: ram` have nothing to boot',
         hint: `${makeImageHint(farm.directory, image)}; or write \`root: nfs\` in farm.yaml`,
       };
-    return { check, state: 'ok', message: 'built' };
+    const outdated = outdatedImages.find((each) => each.image === image);
+    if (outdated === undefined) return { check, state: 'ok', message: 'built' };
+    // Only the status can tell that a running server has no Node.js to lend.
+    const { isUrgent, reason, hint } = outdatedImageProblem(farm, outdated, true);
+    return { check, state: isUrgent ? 'bad' : 'warn', message: reason, hint };
   });
 }

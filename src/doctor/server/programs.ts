@@ -73,11 +73,11 @@ export function programFinding(has: (program: string) => boolean = isInstalled):
   };
 }
 
-export function oldImageFinding(image: string): Finding {
+export function noBootPackFinding(image: string): Finding {
   return {
     check: `image ${image}`,
     state: 'warn',
     message: 'the image has no boot pack, so its nodes boot more slowly and cannot download boot files from each other',
-    hint: `run farm image build ${image}, or import the image again`,
+    hint: `as root, run: farm image update ${image}`,
   };
 }

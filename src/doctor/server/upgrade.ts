@@ -8,7 +8,6 @@ import { type FarmOverlay, isOwnFile } from '../../overlays/farm-overlay.ts';
 import { plainPath } from '../../overlays/overlay-templates.ts';
 import { pathOnNode, readOverlaySources } from '../../templating/sources.ts';
 import type { Finding } from '../finding.ts';
-import { imagesLacking } from '../images-lacking.ts';
 
 const check = 'upgrade';
 
@@ -18,8 +17,6 @@ export interface UpgradeFacts {
   readonly isService: boolean;
   /** The paths on the nodes at which the farm's overlay takes the place of a built-in file. */
   readonly overriddenPaths: readonly string[];
-  /** The images in use that have a boot pack, and whose initramfs is older than 0.6.0. */
-  readonly oldImages: readonly string[];
   readonly neighbourMac: typeof neighbourMac;
 }
 
@@ -36,13 +33,10 @@ export function gatherUpgradeFacts(
 ): UpgradeFacts {
   const builtin = new Set(readOverlaySources(builtinOverlays).map(pathOnNode));
   const own = [...good.values()].filter((source) => isOwnFile(farm.directory, source)).map(pathOnNode);
-  // Doctor asks for a new build of these already.
-  const withoutPack = imagesLacking(farm, 'usesPeers');
   return {
     version,
     isService,
     overriddenPaths: own.filter((path) => builtin.has(path)).map((path) => `/${plainPath(path)}`),
-    oldImages: imagesLacking(farm, 'watchesTrial').filter((image) => !withoutPack.includes(image)),
     neighbourMac,
   };
 }
@@ -52,7 +46,7 @@ export function upgradeFindings(farm: Farm, status: Status, facts: UpgradeFacts)
   // Nodes get their agents from the running server, and their images can wait.
   if (status.serving && status.version !== facts.version)
     return [...hiddenMacFindings(farm, status, facts), ...overrideFindings(facts), oldServerFinding(status, facts)];
-  return [...agentFindings(status, facts), ...facts.oldImages.map(oldInitramfsFinding)];
+  return agentFindings(status, facts);
 }
 
 function oldServerFinding({ version: running = 'older' }: Status, { version, isService }: UpgradeFacts): Finding {
@@ -108,12 +102,4 @@ function agentFindings({ nodes }: Status, { version }: UpgradeFacts): readonly F
     .map(({ name }) => name);
   if (names.length === 0) return [];
   return [{ check, state: 'ok', message: `${foldNames(names)}: the agent changes to ${version} at the next boot` }];
-}
-
-function oldInitramfsFinding(image: string): Finding {
-  return {
-    check,
-    state: 'ok',
-    message: `the image ${image} boots as it is; build or import it again to get what is new in images (farm docs server/upgrading#images)`,
-  };
 }

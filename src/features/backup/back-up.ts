@@ -16,6 +16,7 @@ import {
   backupDirectory,
   backupHolder,
   heldDirectory,
+  lentNodeDirectory,
   nodeLogsDirectory,
   outdatedDirectory,
   sharedDirectory,
@@ -283,6 +284,7 @@ async function backUpState(options: BackupOptions, sources: Sources, tags: reado
     standbySyncLock(directory),
     outdatedDirectory(directory),
     swapDirectory(directory),
+    lentNodeDirectory(directory),
     nodeLogsDirectory(directory),
   ];
   // biome-ignore lint/plugin/recursiveDeletion: it has exactly a name that farm gives in this place

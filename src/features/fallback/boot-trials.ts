@@ -75,7 +75,6 @@ export class BootTrials implements VersionPolicy {
     const fallback = record.good?.version;
     if (fallback === undefined || this.context.live.published.farm.fallback === undefined) return undefined;
     if (imageOf(fallback) !== imageOf(version) || !this.canBoot(node, fallback)) return undefined;
-    if (!this.hasFeature(version, 'watchesTrial')) return undefined;
     const failed = standingFailures(record, this.context.images);
     const failures = failed?.version === version ? failed.failures : [];
     if (failures.length >= maxFailures) return { state: 'fell-back', failures, fallback };

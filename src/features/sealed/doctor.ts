@@ -10,7 +10,7 @@ import { missingTunnelPackages } from './wireguard.ts';
 export const doctor: DoctorCheck = async ({ farm, status }) => [
   ...sealFindings(farm, {
     missingPackages: isSealed(farm) ? await missingTunnelPackages() : [],
-    oldImages: isSealed(farm) ? imagesLacking(farm, 'opensTunnel') : [],
+    imagesWithoutTunnel: isSealed(farm) ? imagesLacking(farm, 'opensTunnel') : [],
     status,
   }),
   ...trustFindings(farm, status.nodes),

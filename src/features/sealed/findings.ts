@@ -12,13 +12,16 @@ export interface SealFacts {
   /** Debian packages that the tunnels need and this server lacks. */
   readonly missingPackages: readonly string[];
   /** Images in use whose initramfs cannot open a tunnel. */
-  readonly oldImages: readonly string[];
+  readonly imagesWithoutTunnel: readonly string[];
   readonly status: Pick<FarmStatus, 'seal' | 'nodes'>;
 }
 
 const check = 'sealed';
 
-export function sealFindings(farm: Farm, { missingPackages, oldImages, status }: SealFacts): readonly Finding[] {
+export function sealFindings(
+  farm: Farm,
+  { missingPackages, imagesWithoutTunnel, status }: SealFacts,
+): readonly Finding[] {
   const pending = status.seal?.pending;
   const findings: Finding[] =
     pending === undefined ? [] : [{ check, state: 'warn', message: pending.reason, hint: pending.hint }];
@@ -30,12 +33,12 @@ export function sealFindings(farm: Farm, { missingPackages, oldImages, status }:
       message: `a sealed farm needs these packages, which are not installed: ${missingPackages.join(', ')}`,
       hint: installCommand(...missingPackages),
     });
-  for (const image of oldImages)
+  for (const image of imagesWithoutTunnel)
     findings.push({
       check,
       state: 'bad',
       message: `the image ${image} cannot open a tunnel: it is too old, or lacks farm-pack or the module wireguard`,
-      hint: `farm image build ${image}`,
+      hint: `as root, run: farm image update ${image}; if its kernel has no such module, build it with another`,
     });
   if (farm.networks.some(({ unknown }) => unknown.kind === 'register'))
     findings.push({

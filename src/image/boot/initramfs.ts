@@ -1,7 +1,7 @@
 // Builds the initramfs, a compressed cpio archive of busybox, images/initramfs, kernel modules and firmware. Any CPU
 // microcode is prepended.
 import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join, normalize } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
 import { removeTree } from '../../base/files/remove-tree.ts';
 import { run } from '../../base/processes.ts';
@@ -17,7 +17,7 @@ import {
   selectModules,
   withoutMissingModules,
 } from '../formats/modules.ts';
-import type { ImageManifest } from '../manifest.ts';
+import type { InitramfsFacts } from '../manifest.ts';
 import { imagesSource } from '../recipe.ts';
 import { publicKeyPath } from '../sign.ts';
 import { addedFirmwareIn, addedFirmwareList, type FirmwareFiles, formatAddedFirmware } from './added-firmware.ts';
@@ -62,7 +62,7 @@ export interface InitramfsOptions {
 export interface Initramfs {
   readonly bytes: Buffer;
   /** The part of the image's manifest that describes the initramfs. */
-  readonly about: ImageManifest['initramfs'];
+  readonly about: InitramfsFacts;
 }
 
 /** Builds the initramfs reproducibly. Throws `FarmError` `image.kernel`, `image.module`, `initramfs.entry`, `program.*`. */
@@ -145,9 +145,6 @@ export async function buildInitramfs(options: InitramfsOptions): Promise<Initram
     choice: options.modules,
     lacksFirmware: firmware.lacking,
     modprobe,
-    registersKey: true,
-    reportsModules: true,
-    watchesTrial: true,
     usesPeers: program !== undefined,
     opensTunnel: program !== undefined && (index.paths.has('wireguard') || index.builtin.has('wireguard')),
     makesBond: index.paths.has('bonding') || index.builtin.has('bonding'),
@@ -171,6 +168,25 @@ export async function extractBusybox(initramfs: string, output: string, signal: 
 export async function extractAddedFirmware(initramfs: string, signal: AbortSignal): Promise<FirmwareFiles> {
   const entries = decodeCpio(await unpackInitramfs(initramfs, { signal }));
   return new Map(addedFirmwareIn(entries).map(({ path, data }) => [path, data]));
+}
+
+/** Writes the modules of an initramfs and their tables into `directory`. Throws `FarmError` `image.damaged`, `program.*`. */
+export async function extractModules(
+  initramfs: string,
+  release: string,
+  directory: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const top = `lib/modules/${release}/`;
+  mkdirSync(directory);
+  // An initramfs does not list the modules that are built into its kernel.
+  writeFileSync(join(directory, 'modules.builtin'), '');
+  for (const entry of decodeCpio(await unpackInitramfs(initramfs, { signal }))) {
+    if (entry.kind !== 'file' || !normalize(entry.path).startsWith(top)) continue;
+    const path = join(directory, normalize(entry.path).slice(top.length));
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, entry.data);
+  }
 }
 
 /** Adds busybox, and a link for each of its applets where busybox would install it or the kernel calls it. */

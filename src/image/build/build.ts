@@ -11,9 +11,12 @@ import { nicFirmwarePackages } from '../boot/firmware-packages.ts';
 import { buildInitramfs, kernelRelease } from '../boot/initramfs.ts';
 import { parseKernelConfig } from '../boot/kernel-config.ts';
 import { installLoaders, type MissingLoader, writeNetBootImage } from '../boot/loader-packages.ts';
+import { type NodeSources, nodeFrom } from '../distros/kit.ts';
+import { nodeVersionOf } from '../distros/nodejs.ts';
+import { addRuntime, type RuntimeFiles } from '../distros/runtime.ts';
 import { translateImageError } from '../failure.ts';
 import { formatMtree } from '../formats/mtree.ts';
-import type { BuiltImage } from '../manifest.ts';
+import { type BuiltImage, type InitramfsFacts, manifestFormat } from '../manifest.ts';
 import type { OnProgress } from '../progress.ts';
 import { type NewVersionLink, openBuildDirectory, removeBuild } from '../publish.ts';
 import { isPackageName, loadRecipe, type Recipe } from '../recipe.ts';
@@ -30,9 +33,8 @@ import { finalizeImage } from './finalize.ts';
 import { dropFontCaches } from './font-caches.ts';
 import { filesForScripts, hostFiles, stagingDirectoryName } from './hooks.ts';
 import { programsWithCapabilities } from './nfs-limitations.ts';
-import { type AgentProgram, buildAgentSnapshot } from './snapshot.ts';
 
-export interface BuildOptions {
+export interface BuildOptions extends NodeSources {
   /** Directory of all images: `images/` in the farm's directory. */
   readonly imagesDirectory: string;
   /** Name of a built-in recipe, or a path. */
@@ -45,8 +47,6 @@ export interface BuildOptions {
   readonly recordedIds?: (image: string) => readonly AccountId[];
   /** If set, everything that nodes load is signed and the initramfs enforces it. */
   readonly signingKey?: KeyObject | undefined;
-  /** If set, a startup snapshot of the agent is built. */
-  readonly agent?: AgentProgram;
   /** Tells how the packages will be installed. */
   readonly onMode?: (mode: BuildMode) => void;
   readonly onWarning?: (message: string) => void;
@@ -65,8 +65,7 @@ const steps = [
 ] as const;
 
 interface BuildResult extends BuiltImage {
-  /** Says why the agent snapshot is missing. */
-  readonly lacksSnapshot: string | undefined;
+  readonly initramfs: InitramfsFacts;
   /** The packages of `nic_firmware` that could not be downloaded. */
   readonly missingFirmware: readonly string[];
   readonly missingLoaders: readonly MissingLoader[];
@@ -87,11 +86,15 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
   try {
     await requireSquashTools();
     await requireMmdebstrap();
+    // A busybox root starts no agent.
+    const runtime: RuntimeFiles =
+      recipe.base === 'packages' ? await nodeFrom(options, building, options.signal) : new Map();
     const mode = await chooseBuildMode(building);
     options.onMode?.(mode);
     onProgress(steps[0]);
     const { aside, entries, attributes, lostAttributes, bytes } = await makeRoot(
       recipe,
+      runtime,
       mode,
       options.recordedIds?.(recipe.name) ?? [],
       building,
@@ -118,12 +121,12 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
     );
     // biome-ignore lint/plugin/recursiveDeletion: it is in a build directory, whose name and lock say whose it is
     removeBuild(aside);
-    const lacksSnapshot =
-      options.agent === undefined ? undefined : await buildAgentSnapshot(building, options.agent, options.signal, mode);
     onProgress(steps[4]);
     const about = {
       name: recipe.name,
+      format: manifestFormat,
       suite: recipe.suite,
+      nodejs: nodeVersionOf(runtime),
       epoch: recipe.epoch,
       kernel: boot.kernel,
       root: { paths: entries.length, bytes },
@@ -131,10 +134,10 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
       packages: recipe.base === 'packages' ? installedPackages(building) : boot.rootPackages,
       bootPackages: boot.packages,
       lostAttributes,
-    };
+    } as const;
     return {
+      initramfs: boot.initramfs,
       ...(await finalizeImage(building, imageDirectory, about, options.signingKey, options.signal, options.link)),
-      lacksSnapshot,
       missingFirmware: recipe.hasNicFirmware
         ? nicFirmwarePackages(recipe.suite).filter((name) => !(name in boot.packages))
         : [],
@@ -151,6 +154,7 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
 /** Populates root/ and root.mtree. `aside` is the staging directory for boot files. */
 async function makeRoot(
   recipe: Recipe,
+  runtime: RuntimeFiles,
   mode: BuildMode,
   ids: readonly AccountId[],
   building: string,
@@ -192,6 +196,7 @@ async function makeRoot(
       recipe.epoch,
       signal,
     );
+  await addRuntime(root, runtime);
   const present = new Set(filesForScripts(recipe));
   const files = recipe.files.filter((file) => !present.has(file));
   await addRecipeFiles(files, recipe.epoch, root);

@@ -1,23 +1,34 @@
 // Creates a new image version from changes made in a chroot (enter.ts). Reuses the loaders and, if unaffected, the
-// kernel and initramfs.
+// kernel and initramfs. An update also gives it today's initramfs and Node.js.
 import type { KeyObject } from 'node:crypto';
 import { copyFileSync, cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
-import { buildInitramfs, extractAddedFirmware, extractBusybox } from '../boot/initramfs.ts';
+import { runtimeDirectory } from '../../base/installed/runtime.ts';
+import { buildInitramfs, extractAddedFirmware, extractBusybox, extractModules } from '../boot/initramfs.ts';
 import { readKernelConfig } from '../boot/kernel-config.ts';
 import { writeNetBootImage } from '../boot/loader-packages.ts';
 import { isModprobeDirectory } from '../boot/modprobe-config.ts';
 import { chooseKernel, isKernelPath, moduleFiles, type RootKernel, releaseInKernel } from '../boot/root-kernel.ts';
 import { pathChanges } from '../difference.ts';
 import { neededKernelArgs } from '../distros/kernel-args.ts';
+import { type NodeSources, nodeFrom } from '../distros/kit.ts';
+import { nodeVersionIn } from '../distros/nodejs.ts';
 import { RootView } from '../distros/root-view.ts';
+import { addRuntime, allPrograms, collectRuntime, type RuntimeFiles } from '../distros/runtime.ts';
 import { useOwnLoaders, withoutSignedLoaders } from '../distros/secure-boot.ts';
+import { hasInRuntime, startsAgent } from '../distros/traits.ts';
+import type { ModuleChoice } from '../formats/modules.ts';
 import { formatMtree, type ManifestEntry, parseMtree } from '../formats/mtree.ts';
-import type { BuiltImage, ImageManifest } from '../manifest.ts';
+import {
+  type BuiltImage,
+  type ImageManifest,
+  type InitramfsPart,
+  initramfsPartOf,
+  manifestFormat,
+} from '../manifest.ts';
 import type { OnProgress } from '../progress.ts';
-import type { NewVersionLink } from '../publish.ts';
-import { loadRecipe } from '../recipe.ts';
+import { type NewVersionLink, removeBuild } from '../publish.ts';
 import type { RootFiles } from '../root/links.ts';
 import { RootWriter } from '../root/root-writer.ts';
 import { requireSquashTools } from '../root/squash.ts';
@@ -38,6 +49,10 @@ export interface ChangeOptions {
   /** The build directory, which contains `inside`. */
   readonly building: string;
   readonly imageDirectory: string;
+  /** The module classes for a new initramfs. */
+  readonly modules: ModuleChoice;
+  /** If set, this is an update: the version gets a new initramfs, and the Node.js from there. */
+  readonly update?: NodeSources | undefined;
   /** From `prepareCommit`. */
   readonly signingKey: KeyObject | undefined;
   /** Default: `current`. */
@@ -81,15 +96,18 @@ export async function commitChanges(options: ChangeOptions, close: () => void): 
   const { from, building, inside, onProgress, signal } = options;
   const { manifest } = from;
   onProgress(steps[0]);
+  const before = parseMtree(readFileSync(join(from.directory, 'root.mtree')));
+  const runtime = await renewedRuntime(options, RootView.of(join(from.directory, 'root'), before));
+  const isReplaced = (path: string): boolean => runtime !== undefined && path.startsWith(`${runtimeDirectory}/`);
   const root = new RootWriter(join(building, 'root'));
   const onEntry = (count: number): void => {
     if (count % 100 === 0) onProgress(steps[0], `${count} paths`);
   };
   const { attributes, lost } = await readChangedRoot(inside, manifest.epoch, signal, (tar) =>
-    unpack(tar, { route: (path) => ({ writer: root, path }), onEntry }),
+    unpack(tar, { route: (path) => (isReplaced(path) ? undefined : { writer: root, path }), onEntry }),
   );
   close();
-  const before = parseMtree(readFileSync(join(from.directory, 'root.mtree')));
+  if (runtime !== undefined) await addRuntime(root, runtime);
   const written = [...root.paths()].flatMap((path) => root.entry(path) ?? []);
   const changed = pathChanges(before, written).map(({ path }) => path);
   dropFontCaches(root, changed);
@@ -116,19 +134,22 @@ export async function commitChanges(options: ChangeOptions, close: () => void): 
     boot.release === manifest.kernel.release
       ? manifest.kernel
       : { release: boot.release, package: `linux-image-${boot.release}`, packageVersion: kernelPackage ?? '' };
-  const { contents: _, format: __, ...about } = manifest;
+  const { suite, epoch, origin } = manifest;
   const root_ = { paths: entries.length, bytes: root.bytes };
   const image = await finalizeImage(
     building,
     options.imageDirectory,
     {
-      ...about,
       name: inside.image,
+      suite,
+      epoch,
+      origin,
+      nodejs: nodeVersionIn(view),
       kernel,
       kernelArgs: neededKernelArgs(view, release, config),
       bootPackages: hasOwnLoaders ? withoutSignedLoaders(manifest.bootPackages) : manifest.bootPackages,
       root: root_,
-      initramfs: boot.initramfs,
+      ...initramfsPartOf(boot),
       packages,
       lostAttributes: lost,
       from: from.version,
@@ -140,6 +161,16 @@ export async function commitChanges(options: ChangeOptions, close: () => void): 
   const known = new Set(manifest.lostAttributes);
   const losingCapabilities = programsWithCapabilities(attributes, entries).filter((path) => !known.has(path));
   return { ...image, losingCapabilities };
+}
+
+/** Returns the whole runtime of an updated version, or undefined if that of `root` stays. */
+async function renewedRuntime(
+  { update, building, signal }: ChangeOptions,
+  root: RootView,
+): Promise<RuntimeFiles | undefined> {
+  if (update === undefined || !startsAgent(root)) return undefined;
+  const supplied = allPrograms.filter((program) => hasInRuntime(root, program));
+  return new Map([...collectRuntime([root], supplied).files, ...(await nodeFrom(update, building, signal))]);
 }
 
 /**
@@ -184,13 +215,21 @@ function hasNewModules(release: string, before: readonly ManifestEntry[], after:
 
 /**
  * Reuses the old kernel unless a package installed a new one in /boot. Reuses the old initramfs unless its modules
- * changed.
+ * changed, or this is an update.
  */
 export async function updateBootFiles(
-  { from, building, signingKey, onProgress, signal }: Omit<ChangeOptions, 'inside' | 'imageDirectory'>,
+  {
+    from,
+    building,
+    modules: choice,
+    update,
+    signingKey,
+    onProgress,
+    signal,
+  }: Omit<ChangeOptions, 'inside' | 'imageDirectory'>,
   before: readonly ManifestEntry[],
   after: readonly ManifestEntry[],
-) {
+): Promise<{ readonly release: string } & InitramfsPart> {
   const { manifest, directory } = from;
   cpSync(join(directory, 'loaders'), join(building, 'loaders'), { recursive: true });
   const isNew = hasNewKernel(before, after);
@@ -198,15 +237,16 @@ export async function updateBootFiles(
   const root = join(building, 'root');
   const own = isNew ? newestKernel(files, root) : undefined;
   const { release } = own ?? manifest.kernel;
-  if (!isNew && !hasNewModules(release, before, after)) {
+  const hasSameDrivers = !isNew && !hasNewModules(release, before, after);
+  if (hasSameDrivers && update === undefined) {
     for (const name of ['kernel', 'initramfs', 'kernel.nbi']) copyFileSync(join(directory, name), join(building, name));
-    return { release, initramfs: manifest.initramfs };
+    return { release, ...initramfsPartOf(manifest) };
   }
   copyFileSync(own === undefined ? join(directory, 'kernel') : join(root, own.path), join(building, 'kernel'));
   const modules = ['usr/lib/modules', 'lib/modules']
     .map((path) => `${path}/${release}`)
     .find((path) => files.has(`${path}/modules.dep`));
-  if (modules === undefined) {
+  if (modules === undefined && !hasSameDrivers) {
     throw new FarmError(
       'image.kernel',
       `the root has no modules of its kernel ${release} any more`,
@@ -215,14 +255,17 @@ export async function updateBootFiles(
   }
   const busybox = join(building, 'busybox');
   await extractBusybox(join(directory, 'initramfs'), busybox, signal);
+  // A busybox root has its modules only in the initramfs, which has just the chosen ones.
+  const extracted = join(building, 'extracted');
+  if (modules === undefined) await extractModules(join(directory, 'initramfs'), release, extracted, signal);
   const initramfs = await buildInitramfs({
-    moduleFile: moduleFiles(files, root, modules),
+    moduleFile: modules === undefined ? (path) => join(extracted, path) : moduleFiles(files, root, modules),
     release,
     config: readKernelConfig(files, root, release),
     rootDirectory: root,
-    firmwareDirectory: join(root, modules, '../../firmware'),
+    firmwareDirectory: join(root, modules ?? `lib/modules/${release}`, '../../firmware'),
     extraFirmware: await extractAddedFirmware(join(directory, 'initramfs'), signal),
-    modules: manifest.initramfs.choice ?? loadRecipe('debian-13').modules,
+    modules: modules === undefined ? 'all' : choice,
     busybox,
     workDirectory: join(building, 'modules'),
     modulus: signingKey === undefined ? undefined : publicModulus(signingKey),
@@ -231,7 +274,9 @@ export async function updateBootFiles(
     signal,
   });
   rmSync(busybox);
+  // biome-ignore lint/plugin/recursiveDeletion: it is in a build directory, whose name and lock say whose it is
+  removeBuild(extracted);
   writeFileSync(join(building, 'initramfs'), initramfs.bytes);
   writeNetBootImage(building);
-  return { release, initramfs: initramfs.about };
+  return { release, format: manifestFormat, initramfs: { ...initramfs.about, choice } };
 }

@@ -15,6 +15,9 @@ import {
   bootPackFile,
   closedSquashfsFile,
   type ImageManifest,
+  type InitramfsPart,
+  isOutdated,
+  type RootPart,
   squashfsFile,
   versionOf,
 } from '../manifest.ts';
@@ -27,7 +30,7 @@ import { signatureSuffix, signFile } from '../sign.ts';
 export async function finalizeImage(
   building: string,
   imageDirectory: string,
-  about: Omit<ImageManifest, 'format' | 'contents'>,
+  about: RootPart & InitramfsPart,
   signingKey: KeyObject | undefined,
   signal: AbortSignal,
   link?: NewVersionLink,
@@ -36,19 +39,9 @@ export async function finalizeImage(
   if (signingKey !== undefined) await signContents(signingKey, building);
   const contents = await hashContents(building);
   const version = versionOf(contents);
-  const { name, suite, epoch, kernel, missingLoaders: _, ...rest } = about;
-  const missingLoaders = absentLoaders(building);
-  const manifest: ImageManifest = {
-    name,
-    format: 1,
-    suite,
-    epoch,
-    hashesTimes: true,
-    kernel,
-    contents,
-    ...rest,
-    ...(missingLoaders.length > 0 && { missingLoaders }),
-  };
+  const { name } = about;
+  const absent = absentLoaders(building);
+  const manifest: ImageManifest = { ...about, contents, missingLoaders: absent.length > 0 ? absent : undefined };
   writeFileSync(join(building, 'manifest.json'), `${JSON.stringify(manifest, undefined, 2)}\n`);
   // Files in root/ already have their owners and modes.
   const paths = ['manifest.json', ...Object.keys(contents)].flatMap((path) => [path, dirname(path)]);
@@ -69,15 +62,12 @@ function restrictClosedFiles(building: string): void {
   if (hasClosedFiles) chmodSync(join(building, file), 0o600);
 }
 
-/** An initramfs that was copied from an older image can use none of them. */
-async function addDerivedFiles(
-  building: string,
-  { initramfs, kernel, epoch }: Pick<ImageManifest, 'initramfs' | 'kernel' | 'epoch'>,
-  signal: AbortSignal,
-): Promise<void> {
+/** Adds the parts of the initramfs, the boot pack and the lists of pieces, as far as the initramfs can use them. */
+async function addDerivedFiles(building: string, about: RootPart & InitramfsPart, signal: AbortSignal): Promise<void> {
+  const { initramfs, kernel, epoch } = about;
   // A root without modules depends on all drivers of the initramfs.
   const hasModules = readFileSync(join(building, 'root.mtree')).includes(`/modules/${kernel.release}/modules.devname `);
-  if (initramfs.reportsModules === true && hasModules) await splitInitramfs(building, epoch, signal);
+  if (!isOutdated(about) && hasModules) await splitInitramfs(building, epoch, signal);
   // An Etherboot ROM loads this file at every boot, and exists for none of the omitted cards.
   if (existsSync(join(building, commonInitramfsFile))) writeNetBootImage(building, commonInitramfsFile);
   if (initramfs.usesPeers !== true) return;

@@ -1,5 +1,5 @@
 // Creates an image from an existing root file system. The kernel is the root's own or another image's. Other images or a
-// kit supply the loaders, busybox and a runtime, as far as the root needs them.
+// kit supply the loaders, busybox, Perl and CRIU, as far as the root needs them.
 import type { KeyObject } from 'node:crypto';
 import { copyFileSync, cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -21,14 +21,21 @@ import { chooseBusybox, requireStatic } from '../distros/busybox-choice.ts';
 import { type Donor, imageDonor, rootsOf } from '../distros/donor.ts';
 import { neededKernelArgs } from '../distros/kernel-args.ts';
 import { openKit } from '../distros/kit.ts';
+import { findNode, nodeVersionIn } from '../distros/nodejs.ts';
 import type { ImageFacts } from '../distros/report.ts';
 import { RootView } from '../distros/root-view.ts';
 import { addRuntime, collectRuntime } from '../distros/runtime.ts';
 import { revokedLoaders, startsSecurely, useOwnLoaders, withoutSignedLoaders } from '../distros/secure-boot.ts';
-import { architectureOf, wantedPrograms } from '../distros/traits.ts';
+import { architectureOf, startsAgent, wantedPrograms } from '../distros/traits.ts';
 import { translateImageError } from '../failure.ts';
 import { formatMtree, type ManifestEntry } from '../formats/mtree.ts';
-import type { BuiltImage, ImageManifest } from '../manifest.ts';
+import {
+  type BuiltImage,
+  type ImageManifest,
+  type InitramfsPart,
+  initramfsPartOf,
+  manifestFormat,
+} from '../manifest.ts';
 import { blobStoreName } from '../oci/blob-store.ts';
 import type { ContainerSource } from '../oci/import-source.ts';
 import { unpackContainer } from '../oci/unpack-container.ts';
@@ -100,7 +107,7 @@ export async function importImage(options: ImportOptions): Promise<ImportedImage
     onProgress('[1/4] Unpack the root');
     const rootDirectory = join(building, 'root');
     const { root, attributes, lost, origin } = await unpackRoot(options, building, rootDirectory);
-    const chosen = await completeRoot(options, root, rootDirectory, donors);
+    const chosen = await completeRoot(options, root, rootDirectory, kit, donors);
     const { release } = 'manifest' in chosen ? chosen.manifest.kernel : chosen;
     const entries = root.finish();
     const files = new Map(entries.map((entry) => [entry.path, entry]));
@@ -142,7 +149,9 @@ export async function importImage(options: ImportOptions): Promise<ImportedImage
       kernelArgs: neededKernelArgs(view, release, config),
       origin,
       root: { paths: entries.length, bytes: root.bytes },
-      initramfs: boot.initramfs,
+      nodejs: nodeVersionIn(view),
+      // With the initramfs of an outdated version, this one is outdated too.
+      ...initramfsPartOf(boot),
       packages,
       bootPackages,
       lostAttributes: withoutLabelled(lost, attributes),
@@ -184,6 +193,7 @@ async function completeRoot(
   { kernel, onProgress }: ImportOptions,
   root: RootWriter,
   directory: string,
+  kit: Donor | undefined,
   donors: Donors,
 ): Promise<RootKernel | KernelDonor> {
   if (root.entry(containerMark)?.kind !== 'directory') root.remove(containerMark);
@@ -197,6 +207,7 @@ async function completeRoot(
   const wanted = wantedPrograms(view, 'manifest' in chosen ? chosen.manifest.kernel.release : chosen.release);
   if (wanted.length > 0) onProgress('[1/4] Unpack the root', `adding ${wanted.join(', ')}`);
   await addRuntime(root, collectRuntime(rootsOf(donors), wanted).files);
+  if (startsAgent(view)) await addRuntime(root, findNode(kit?.root(), rootsOf(donors)));
   return chosen;
 }
 
@@ -236,7 +247,7 @@ async function makeBootFiles(
   files: RootFiles,
   epoch: number,
   packages: ImageManifest['packages'],
-): Promise<Pick<ImageManifest, 'kernel' | 'initramfs'>> {
+): Promise<Pick<ImageManifest, 'kernel'> & InitramfsPart> {
   const initramfs = await buildInitramfs({
     moduleFile: moduleFiles(files, join(building, 'root'), modules),
     release,
@@ -255,6 +266,7 @@ async function makeBootFiles(
   copyFileSync(join(building, 'root', path), join(building, 'kernel'));
   return {
     kernel: { release, package: `linux-image-${release}`, packageVersion: packages[`linux-image-${release}`] ?? '' },
+    format: manifestFormat,
     initramfs: initramfs.about,
   };
 }

@@ -10,9 +10,11 @@ import {
 } from '../../cluster/messages/server/overlay.ts';
 import { type Base, type BaseObject, type Content, firstOverlayId, firstPrivateId } from '../../vfs/base.ts';
 import type { TagClient } from '../../vfs/tags/tags.ts';
-import { snapshotPath } from '../agent-snapshot.ts';
 import { type TarEntry, tarEnd, tarHead, tarPadding } from '../formats/tar.ts';
 import { isWorldReadable } from '../root/closed-files.ts';
+
+/** The origin of the files of the lent Node.js (image-store/lent-node.ts). It is too large for a root in RAM. */
+export const lentOrigin = 'the Node.js that the server lends to an outdated image';
 
 /** The tar is built in memory on every boot; large files belong in the image. */
 const maxOverlayBytes = 64 << 20;
@@ -99,7 +101,7 @@ function findOverlay(
       if (object === undefined) continue;
       const at = path === '' ? name : `${path}/${name}`;
       const added = includeAll || isAdded(directory, name, id);
-      if (at === snapshotPath) continue; // optional, and the node needs the memory
+      if (object.origin === lentOrigin) continue;
       if (added || unpacked.has(at)) found.push({ path: at, object, isUnpacked: !added });
       if (object.kind === 'directory') walk(object, at, added);
     }

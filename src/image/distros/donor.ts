@@ -1,4 +1,4 @@
-// Describes where an import gets what a root lacks: from another image, or from a kit.
+// Describes where a new version gets what its root lacks: from another image, or from a kit.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,7 +14,7 @@ export interface Donor {
   readonly loaders: string;
   /** The versions of their packages. */
   readonly loaderPackages: Readonly<Record<string, string>>;
-  /** False if its Node.js can only be a copy from another donor, which may be newer by now. */
+  /** False if its Perl can only be a copy from another donor, which may be newer by now. */
   readonly isOriginal: boolean;
   /** Throws `image.damaged`. */
   root(): RootView;
@@ -26,7 +26,7 @@ export function imageDonor({ directory, manifest }: KernelDonor): Donor {
   return {
     loaders: join(directory, 'loaders'),
     loaderPackages: Object.fromEntries(Object.entries(manifest.bootPackages).filter(([name]) => isLoaderPackage(name))),
-    isOriginal: 'nodejs' in manifest.packages,
+    isOriginal: 'perl-base' in manifest.packages,
     root: () => rootOf(directory),
     writeBusybox: (path, signal) => extractBusybox(join(directory, 'initramfs'), path, signal),
   };

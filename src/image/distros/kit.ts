@@ -17,15 +17,16 @@ import * as z from 'zod';
 import { errorMessage, FarmError } from '../../base/errors.ts';
 import { removeTree } from '../../base/files/remove-tree.ts';
 import { runtimeDirectory } from '../../base/installed/runtime.ts';
+import type { KernelDonor } from '../boot/kernel-from.ts';
 import { isSystemError } from '../failure.ts';
 import { tarEnd, tarHead, tarPadding } from '../formats/tar.ts';
 import { readRoot } from '../root/root-source.ts';
 import { RootWriter } from '../root/root-writer.ts';
 import { unpack } from '../root/unpack-root.ts';
-import type { Donor } from './donor.ts';
+import { type Donor, imageDonor, rootsOf } from './donor.ts';
+import { findNode } from './nodejs.ts';
 import { RootView } from './root-view.ts';
-import { allPrograms, collectRuntime, modeInRuntime } from './runtime.ts';
-import type { RuntimeProgram } from './traits.ts';
+import { allPrograms, collectRuntime, modeInRuntime, type RuntimeFiles } from './runtime.ts';
 
 const indexName = 'kit.json';
 const indexSchema = z.object({ format: z.literal(1), loaderPackages: z.record(z.string(), z.string()) });
@@ -33,11 +34,17 @@ const kitHint = 'write one on a Debian machine, with: farm image kit FILE';
 
 type Member = readonly [path: string, mode: number, content: Buffer];
 
-/** Returns the programs of its runtime. The same donor gives the same file. Throws `image.kit`, `image.damaged`. */
-export async function writeKit(donor: Donor, path: string, signal: AbortSignal): Promise<readonly RuntimeProgram[]> {
-  const { programs, files } = collectRuntime([donor.root()], allPrograms);
-  if (!programs.includes('node') || !programs.includes('perl'))
-    throw new FarmError('image.kit', 'that image has no Node.js and Perl for a kit', 'make the kit from debian-13');
+/** Returns the programs of its runtime. The same inputs give the same file. Throws `image.kit`, `image.damaged`. */
+export async function writeKit(
+  donor: Donor,
+  node: RuntimeFiles,
+  path: string,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const { programs, files: others } = collectRuntime([donor.root()], allPrograms);
+  if (!programs.includes('perl'))
+    throw new FarmError('image.kit', 'that image has no Perl for a kit', 'make the kit from debian-13');
+  const files = new Map([...node, ...others]);
   const target = resolve(path);
   const work = mkdtempSync(join(dirname(target), `.${basename(target)}-`));
   try {
@@ -53,7 +60,7 @@ export async function writeKit(donor: Donor, path: string, signal: AbortSignal):
     ];
     await pipeline(Readable.from(archive(members)), createGzip(), createWriteStream(join(work, 'kit')), { signal });
     renameSync(join(work, 'kit'), target);
-    return programs;
+    return ['node', ...programs];
   } catch (error) {
     signal.throwIfAborted();
     throw error;
@@ -115,6 +122,27 @@ export async function openKit(path: string, directory: string, signal: AbortSign
       chmodSync(to, 0o755);
     },
   };
+}
+
+/** Where a new version can get its Node.js, besides the one that runs farm. */
+export interface NodeSources {
+  /** Path of a kit. */
+  readonly kit?: string | undefined;
+  readonly images?: readonly KernelDonor[];
+}
+
+/** Returns the Node.js for a new version. `building` is its build directory. Throws `image.kit`, `image.nodejs`. */
+export async function nodeFrom(
+  { kit, images = [] }: NodeSources,
+  building: string,
+  signal: AbortSignal,
+): Promise<RuntimeFiles> {
+  const directory = join(building, 'kit');
+  const opened = kit === undefined ? undefined : await openKit(kit, directory, signal);
+  const files = findNode(opened?.root(), rootsOf(images.map(imageDonor)));
+  // biome-ignore lint/plugin/recursiveDeletion: it is in a build directory, whose name and lock say whose it is
+  removeTree(directory);
+  return files;
 }
 
 /** Returns true for an error of a system call on this file, as opposed to one of the server's disk. */

@@ -46,7 +46,7 @@ const yes = (detail = ''): Verdict => ({ works: 'yes', detail });
 const partly = (detail: string, hint: string): Verdict => ({ works: 'partly', detail, hint });
 const no = (detail: string, hint: string): Verdict => ({ works: 'no', detail, hint });
 
-const programNames = { node: 'Node.js', perl: 'Perl', criu: 'CRIU' } as const;
+const programNames = { perl: 'Perl', criu: 'CRIU' } as const;
 const otherKernel = 'import it with --kernel-from debian-13, or install a newer kernel in it';
 const supplyRuntime = 'import it again with --kit FILE, or after: farm image build debian-13';
 
@@ -176,7 +176,6 @@ function cluster(image: ReportedImage): Verdict {
   const { name, root } = image;
   if (!['systemd', 'openrc'].includes(traits.initOf(root) ?? ''))
     return no('nothing starts the agent', 'add systemd, and import it again if the root has no package manager');
-  if (!traits.canRun(root, 'node')) return no('the root has no Node.js 18 or newer, nor has any image', supplyRuntime);
   if (!traits.canRun(root, 'perl'))
     return partly('passwords, logs and jobs need Perl, which neither the root nor any image has', supplyRuntime);
   const firewall = traits.firewallOf(root);
@@ -186,7 +185,7 @@ function cluster(image: ReportedImage): Verdict {
       `let it trust the farm's network, or: farm image exec ${name} -- systemctl disable ${firewall}`,
     );
   const supplied = allPrograms.filter((program) => traits.hasInRuntime(root, program));
-  return yes(supplied.length === 0 ? '' : `with farm's own ${supplied.map((each) => programNames[each]).join(', ')}`);
+  return yes(`with farm's own ${['Node.js', ...supplied.map((each) => programNames[each])].join(', ')}`);
 }
 
 function migration(image: ReportedImage): Verdict | readonly Verdict[] {

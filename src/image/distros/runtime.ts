@@ -1,5 +1,5 @@
-// Collects Node.js, Perl and CRIU with their own loader and libraries, so that they run in any root. They come from a
-// Debian root, or from the runtime of another image or of a kit.
+// Collects Perl and CRIU with their own loader and libraries, so that they run in any root, and adds the runtime to a
+// root. They come from a Debian root, or from the runtime of another image or of a kit. nodejs.ts provides Node.js.
 import { basename } from 'node:path/posix';
 import { runtimeDirectory } from '../../base/installed/runtime.ts';
 import { neededLibraries, readerOf } from '../formats/elf.ts';
@@ -8,7 +8,7 @@ import type { RootWriter } from '../root/root-writer.ts';
 import type { RootView } from './root-view.ts';
 import { architectureOf, canRun, hasInRuntime, type RuntimeProgram, systemLoader } from './traits.ts';
 
-export const allPrograms: readonly RuntimeProgram[] = ['node', 'perl', 'criu'];
+export const allPrograms: readonly RuntimeProgram[] = ['perl', 'criu'];
 
 /** Contents by their paths in the runtime's directory. */
 export type RuntimeFiles = ReadonlyMap<string, Buffer>;
@@ -20,10 +20,8 @@ export interface Runtime {
 
 const loaderName = 'ld.so';
 const debianLibraries = 'usr/lib/x86_64-linux-gnu';
-const debianPaths = { node: 'usr/bin/node', perl: 'usr/bin/perl', criu: 'usr/sbin/criu' } as const;
+const debianPaths = { perl: 'usr/bin/perl', criu: 'usr/sbin/criu' } as const;
 
-/** Debian's Node.js reads some of its own modules from here. */
-const nodeModulesPrefix = '/usr/share/nodejs/';
 /** This entry of @INC precedes those in which another Perl may have its modules. */
 const perlModulesPrefix = `/usr/local/lib/${basename(debianLibraries)}/perl/`;
 
@@ -43,15 +41,10 @@ export function collectRuntime(sources: Iterable<RootView>, wanted: readonly Run
   for (const source of sources) {
     const isRuntime = source.has(`${runtimeDirectory}/${loaderName}`);
     const found = (isRuntime ? fromRuntime : fromDebian)(source, wanted);
-    if (weight(found) > weight(best)) best = found;
+    if (found.programs.length > best.programs.length) best = found;
     if (best.programs.length === wanted.length) break;
   }
   return best;
-}
-
-/** Without Node.js, the others are of little use. */
-function weight({ programs }: Runtime): number {
-  return programs.length + (programs.includes('node') ? allPrograms.length : 0);
 }
 
 function fromRuntime(source: RootView, wanted: readonly RuntimeProgram[]): Runtime {
@@ -95,19 +88,7 @@ function relocated(source: RootView, program: RuntimeProgram): RuntimeFiles | un
     if (!replacePath(binary, modules, inRuntime(program))) return undefined;
     for (const [path, content] of readTree(source, `${debianLibraries}/perl-base`, program)) own.set(path, content);
   }
-  const files = withLibraries(source, debianLibraries, program, own);
-  if (program !== 'node' || files === undefined) return files;
-  for (const [, file] of [...files].filter(([path]) => /^(bin\/|lib\/libnode)/.test(path))) {
-    for (const path of stringsWithPrefix(file, nodeModulesPrefix)) {
-      // A longer name would not fit into the place of the old one.
-      const module = source.read(path);
-      const name = `${program}/${files.size}.js`;
-      if (module === undefined) continue;
-      if (!replacePath(file, path, inRuntime(name))) return undefined;
-      files.set(name, module);
-    }
-  }
-  return files;
+  return withLibraries(source, debianLibraries, program, own);
 }
 
 /** Adds the libraries from `directory` that these files need. Returns undefined if one is missing. */
@@ -132,7 +113,7 @@ function withLibraries(
 }
 
 /** Reads a file, or those below a directory, and names them as if it were `as`. */
-function readTree(source: RootView, path: string, as: string): RuntimeFiles {
+export function readTree(source: RootView, path: string, as: string): RuntimeFiles {
   const content = source.read(path);
   if (content !== undefined) return new Map([[as, content]]);
   const below = source.names(path).filter((name) => source.linkTarget(path, name) === undefined);
@@ -152,14 +133,15 @@ function licences(source: RootView, names: readonly string[]): RuntimeFiles {
 }
 
 export function modeInRuntime(path: string): number {
-  return path === loaderName || path.startsWith('bin/') ? 0o755 : 0o644;
+  return basename(path) === loaderName || path.startsWith('bin/') ? 0o755 : 0o644;
 }
 
-/** The files get a fixed time, so that the same inputs give the same image. */
+/** Replaces files of the same names. They get a fixed time, so that the same inputs give the same image. */
 export async function addRuntime(root: RootWriter, files: RuntimeFiles): Promise<void> {
   const mtime = { seconds: 0, nanoseconds: 0 };
   for (const [name, content] of [...files].sort(([one], [other]) => (one < other ? -1 : 1))) {
     const path = `${runtimeDirectory}/${name}`;
+    root.remove(path);
     root.addParents(path, mtime);
     await root.addFile(path, { mode: modeInRuntime(name), uid: 0, gid: 0, mtime }, [content]);
   }

@@ -3,8 +3,7 @@
 import { basename, dirname } from 'node:path/posix';
 import { findPackageManager, type PackageManager } from '../../base/installed/packages.ts';
 import { runtimeDirectory, runtimePrograms } from '../../base/installed/runtime.ts';
-import { elfArchitecture, neededLibraries, readerOf } from '../formats/elf.ts';
-import { stringsWithPrefix } from '../formats/elf-relocation.ts';
+import { elfArchitecture } from '../formats/elf.ts';
 import { isAtLeast } from '../versions.ts';
 import type { RootView } from './root-view.ts';
 
@@ -118,11 +117,8 @@ export function enforcesSelinux(root: RootView): boolean {
 
 // The programs that the agent and its helpers run.
 
-export type RuntimeProgram = 'node' | 'perl' | 'criu';
-
-/** NODE_MODULE_VERSION of Node.js 18. */
-const oldestNodeAbi = 108;
-const nodeAbiPrefix = 'node_register_module_v';
+/** The programs that the runtime has only if the root lacks them. */
+export type RuntimeProgram = 'perl' | 'criu';
 
 /** farm's Perl programs load these. Red Hat packages most of them separately. */
 const perlModules = 'strict warnings Config Cwd Errno Fcntl File/Path IO/Handle IO/Socket/UNIX POSIX Socket'.split(' ');
@@ -140,26 +136,20 @@ export function canRun(root: RootView, program: RuntimeProgram): boolean {
   if (hasInRuntime(root, program)) return true;
   if (program === 'criu') return hasProgram(root, program) || root.glob('usr/local/*bin/criu').length > 0;
   if (!root.has(`usr/bin/${program}`)) return false;
-  if (program === 'node') return (nodeAbi(root) ?? oldestNodeAbi) >= oldestNodeAbi;
   const directories = root.glob(...perlDirectories);
   return perlModules.every((name) => directories.some((directory) => root.has(`${directory}/${name}.pm`)));
 }
 
-/** Reads the name of the function that Node.js calls in an addon, since this must also work where the root's programs cannot run. */
-function nodeAbi(root: RootView): number | undefined {
-  const program = root.read('usr/bin/node') ?? Buffer.alloc(0);
-  const library = neededLibraries(readerOf(program)).find((name) => name.startsWith('libnode.so.'));
-  const name = library ?? stringsWithPrefix(program, nodeAbiPrefix).at(0);
-  const [abi] = /\d+$/.exec(name ?? '') ?? [];
-  return abi === undefined ? undefined : Number(abi);
+/** Returns true if a root needs the runtime. With a package manager, a container's root can still get its init. */
+export function startsAgent(root: RootView): boolean {
+  return ['systemd', 'openrc'].includes(initOf(root) ?? '') || packageManagerOf(root) !== undefined;
 }
 
-/** Returns the programs that an import should add to a root that boots this kernel release. */
+/** Returns the programs that an import should add to a root that boots this kernel release, besides Node.js. */
 export function wantedPrograms(root: RootView, release: string): readonly RuntimeProgram[] {
-  // With a package manager, a container's root can still get its init.
-  const startsAgent = ['systemd', 'openrc'].includes(initOf(root) ?? '') || packageManagerOf(root) !== undefined;
-  if (!startsAgent || architectureOf(root) === 'i386' || root.find(runtimeDirectory) !== undefined) return [];
-  const useful = ['node', 'perl', ...(migrationOn(release) === 'none' ? [] : (['criu'] as const))] as const;
+  // Those that a runtime has already depend on its glibc.
+  if (!startsAgent(root) || architectureOf(root) === 'i386' || root.has(`${runtimeDirectory}/ld.so`)) return [];
+  const useful = ['perl', ...(migrationOn(release) === 'none' ? [] : (['criu'] as const))] as const;
   return useful.filter((program) => !canRun(root, program));
 }
 

@@ -6,10 +6,13 @@ const pageBytes = 4096;
 const writableFlag = 2;
 /** The offsets of p_filesz and p_memsz in a program header. */
 const sizeFields = [32, 40];
+/** The offset of p_offset, and those of p_vaddr and p_paddr. */
+const offsetField = 8;
+const addressFields = [16, 24];
 
 /**
- * Sets the loader, whose path must not be longer than the present one, and DT_RPATH. That takes precedence over a user's
- * LD_LIBRARY_PATH, and also applies to libraries and plugins. Returns false, and changes nothing, if there is no room.
+ * Sets the loader and DT_RPATH. That takes precedence over a user's LD_LIBRARY_PATH, and also applies to libraries and
+ * plugins. Returns false, and changes nothing, if there is no room.
  */
 export function relocateProgram(file: Buffer, loader: string, libraryDirectory: string): boolean {
   const segments = segmentsOf(readerOf(file));
@@ -19,23 +22,34 @@ export function relocateProgram(file: Buffer, loader: string, libraryDirectory: 
   const slot = entryOf(dynamicTags.runpath) ?? entryOf(dynamicTags.rpath) ?? entryOf(dynamicTags.debug);
   const strings = entryOf(dynamicTags.stringTable);
   const stringBytes = entryOf(dynamicTags.stringBytes);
-  if (interpreter === undefined || interpreter.bytes <= loader.length) return false;
-  if (slot === undefined || strings === undefined || stringBytes === undefined) return false;
+  if (interpreter === undefined || slot === undefined || strings === undefined || stringBytes === undefined)
+    return false;
   const table = u64(file, strings + 8);
-  const added = libraryDirectory.length + 1;
+  const paths = `${libraryDirectory}\0${loader}\0`;
+  const added = paths.length;
   const holder = segments.find((each) => each.address + each.bytes > table && hasPadding(file, segments, each, added));
   if (holder === undefined) return false;
 
   const write = (offset: number, value: number) => file.writeBigUInt64LE(BigInt(value), offset);
-  file.fill(0, interpreter.offset, interpreter.offset + interpreter.bytes).write(loader, interpreter.offset, 'latin1');
   // The string table cannot move, so it is stretched to the padding at the end of a segment.
-  file.write(libraryDirectory, holder.offset + holder.bytes, 'latin1');
+  file.write(paths, holder.offset + holder.bytes, 'latin1');
   for (const field of sizeFields) write(holder.header + field, holder.bytes + added);
   const index = holder.address + holder.bytes - table;
   write(stringBytes + 8, index + added);
   write(slot, dynamicTags.rpath);
   write(slot + 8, index);
+  const loaderAt = holder.bytes + libraryDirectory.length + 1;
+  write(interpreter.header + offsetField, holder.offset + loaderAt);
+  for (const field of addressFields) write(interpreter.header + field, holder.address + loaderAt);
+  for (const field of sizeFields) write(interpreter.header + field, loader.length + 1);
   return true;
+}
+
+/** Returns the part of a program that is loaded, without its symbols and debugging data. It changes the header. */
+export function withoutSections(file: Buffer): Buffer {
+  const end = Math.max(...segmentsOf(readerOf(file)).map(({ offset, bytes }) => offset + bytes));
+  // These are e_shoff, and then e_shnum with e_shstrndx.
+  return file.fill(0, 40, 48).fill(0, 60, 64).subarray(0, end);
 }
 
 /** A library with DT_RUNPATH would ignore the program's DT_RPATH. */

@@ -37,7 +37,7 @@ export type Verdict = 'valid' | 'stale' | 'invalid';
 
 /** Determines which proofs of a boot the server can expect. */
 export interface BootEnvironment {
-  readonly images: { current(name: string): string | undefined; registersKey(version: string): boolean };
+  readonly images: { current(name: string): string | undefined };
   /** Returns the version that the node boots. Default: the current version of its image. */
   readonly nextVersion?: (node: Node) => string | undefined;
   readonly servesDhcp: boolean;
@@ -86,10 +86,9 @@ export class BootSessions {
     else if (before?.signed === true || before?.boot !== undefined) this.store({ node: node.name, signed: false });
   }
 
-  /** Returns true if this image version's initramfs registers a key, and registration has worked for this node. */
-  registersKey(node: Node, image = this.nextVersion(node)): boolean {
-    if (image === undefined || this.sessions.get(node.name)?.boot === undefined) return false;
-    return this.environment.images.registersKey(image);
+  /** Returns true if the node's latest boot has registered a key, so that its next one can too. */
+  hasBootKey({ name }: Node): boolean {
+    return this.sessions.get(name)?.boot !== undefined;
   }
 
   /** Records that the boot which has registered the node's key has mounted its root. */
@@ -105,7 +104,7 @@ export class BootSessions {
   hasRoot(node: Node): boolean {
     const session = this.sessions.get(node.name);
     if (session?.signed !== true && session?.boot?.mounted !== true) return false;
-    if (this.environment.servesHttp !== false && this.registersKey(node)) return true;
+    if (this.environment.servesHttp !== false && this.hasBootKey(node)) return true;
     // While a tunnel is alive, DHCP begins no session, and only a new key does.
     const isDhcpIgnored = this.environment.hasLiveTunnel?.(node.name) === true;
     return this.seesDhcpOf(node) && (session.boot !== undefined || !isDhcpIgnored);
@@ -125,7 +124,7 @@ export class BootSessions {
    * while the node keeps reporting.
    */
   requiresSignature(node: Node): boolean {
-    return this.hasSigned(node) && (this.seesDhcpOf(node) || this.isRunning(node) || this.registersKey(node));
+    return this.hasSigned(node) && (this.seesDhcpOf(node) || this.isRunning(node) || this.hasBootKey(node));
   }
 
   /** Returns true if the node has sent a signed report within the last few intervals. */

@@ -105,7 +105,7 @@ export class BootTracker {
     this.clock = clock;
     this.log = log;
     this.bootStateStore = new BootStateStore(live.directory, log);
-    this.overlayAccess = new OverlayAccess(clock, environment.servesDhcp);
+    this.overlayAccess = new OverlayAccess(clock);
     this.sessions = new BootSessions(live, environment, clock, log);
     this.modules = new BootModules(live.directory, clock, log);
     this.peers = new PeerTracker(clock);
@@ -148,7 +148,7 @@ export class BootTracker {
     if (isExpectedRoute && !isInitramfs(client)) this.overlayAccess.noteBootAbandoned(node.name);
     if (relay !== undefined) {
       // Relays send everything from port 67, including unprivileged requests.
-      const expectsProof = node.network.link.kind === 'direct' || this.sessions.registersKey(node);
+      const expectsProof = node.network.link.kind === 'direct' || this.sessions.hasBootKey(node);
       return !(expectsProof && this.sessions.isRunning(node));
     }
     if (isInitramfs(client)) this.overlayAccess.noteBooting(node.name);

@@ -33,7 +33,7 @@ beforeAll(async () => {
     bundle: true,
     platform: 'node',
     format: 'esm',
-    target: 'node20',
+    target: 'node26',
     logLevel: 'error',
   });
   for (const directory of ['info', 'admin']) mkdirSync(join(place, directory));

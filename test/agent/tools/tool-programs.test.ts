@@ -24,7 +24,7 @@ test('mtop -n leaves its frames on screen, at terminal width', async () => {
     bundle: true,
     platform: 'node',
     format: 'esm',
-    target: 'node20',
+    target: 'node26',
     logLevel: 'error',
   });
   const command = `stty cols 72; ${process.execPath} ${program} mtop -bqs -d2 -n1`;

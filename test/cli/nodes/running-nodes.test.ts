@@ -43,7 +43,7 @@ const node = (words: string): Promise<string> => printedBy(directory, ['node', .
 
 async function serve() {
   const live = new LiveFarm({ directory, builtinOverlays: [], programFiles: [], log: silentLog });
-  const images = { current: () => undefined, registersKey: () => false };
+  const images = { current: () => undefined };
   const tracker = new BootTracker(live, clock, silentLog, { images, servesDhcp: true });
   const log = vi.fn();
   const disrupted = new DisruptedNodes(live, (each) => tracker.machineOf(each), clock, log);

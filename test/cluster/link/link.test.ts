@@ -2,12 +2,12 @@
 import { randomBytes } from 'node:crypto';
 import { connect } from 'node:net';
 import type { Duplex } from 'node:stream';
+import { duplexPair } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { connect as connectTls, type TLSSocket } from 'node:tls';
 import * as fc from 'fast-check';
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { type Ipv4, ipv4 } from '../../../src/base/addresses.ts';
-import { duplexPair } from '../../../src/base/duplex-pair.ts';
 import { FarmError, WireError } from '../../../src/base/errors.ts';
 import { linkKey } from '../../../src/cluster/key.ts';
 import { waitForAccept } from '../../../src/cluster/link/calls.ts';

@@ -34,7 +34,7 @@ function findings({ network, server, serving = true, nodes = oldNodes, ...facts 
   return upgradeFindings(
     parseFarm(config(network), '/lab'),
     { serving, version: server, nodes },
-    { version: '0.6.0', isService: true, overriddenPaths: [], oldImages: [], neighbourMac: () => undefined, ...facts },
+    { version: '0.6.0', isService: true, overriddenPaths: [], neighbourMac: () => undefined, ...facts },
   );
 }
 
@@ -49,7 +49,7 @@ it.each([
   [undefined, true, /server is older$/, /systemctl restart farm/],
   ['0.7.0', false, /server is 0\.7\.0$/, /^restart farm serve/],
 ])('a server of version %s needs only its restart', (server, isService, message, hint) => {
-  expect(findings({ server, isService, oldImages: ['debian-13'] })).toMatchObject([
+  expect(findings({ server, isService })).toMatchObject([
     { state: 'warn', message: expect.stringMatching(message), hint: expect.stringMatching(hint) },
   ]);
 });
@@ -86,12 +86,11 @@ it.each([
   expect(warnings.map(({ message }) => message.split(':')[0])).toEqual(names);
 });
 
-it('old agents and images are no warning', () => {
-  expect(findings({ server: '0.6.0', oldImages: ['debian-13'] })).toMatchObject([
+it('old agents are no warning', () => {
+  expect(findings({ server: '0.6.0' })).toMatchObject([
     {
       state: 'ok',
       message: 'n[1-2]: the agent changes to 0.6.0 at the next boot',
     },
-    { state: 'ok', message: expect.stringContaining('debian-13') },
   ]);
 });

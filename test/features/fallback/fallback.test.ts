@@ -88,17 +88,6 @@ describe('a boot is a trial', () => {
     expect((await Boot.load(farm)).isTrial).toBe(false);
   });
 
-  it('not of an image from an older farm, which can still be the fallback', async () => {
-    const { farm } = await updatedFarm();
-    const old = await farm.build({ watchesTrial: false });
-    const boot = await Boot.start(farm);
-    expect(boot.menu).not.toMatch(/panic=|farm\.trial/);
-    await boot.report();
-    await farm.build();
-    await failTwice(farm);
-    expect(await nextVersion(farm)).toBe(old);
-  });
-
   it('not after a rollback to a version on which the node has been up', async () => {
     const { farm } = await updatedFarm();
     await (await Boot.start(farm)).report();

@@ -12,7 +12,7 @@ import { nonceHeader, signatureHeader, signReport } from '../../../src/cluster/m
 import { initFarm } from '../../../src/config/edit/init-farm.ts';
 import type { Node } from '../../../src/config/farm.ts';
 import { server } from '../../../src/features/fallback/server.ts';
-import type { ImageManifest } from '../../../src/image/manifest.ts';
+import type { InitramfsFacts } from '../../../src/image/manifest.ts';
 import { keyOfNode } from '../../../src/overlays/values.ts';
 import { Wiring, type WiringOptions } from '../../../src/server/wiring.ts';
 import { idleReport } from '../../cluster/reports.ts';
@@ -46,9 +46,9 @@ export class TrialFarm {
   }
 
   /** Makes a new current version, and returns its full name. */
-  async build(initramfs: Partial<ImageManifest['initramfs']> = {}, name = 'small'): Promise<string> {
+  async build(initramfs: Partial<InitramfsFacts> = {}, name = 'small'): Promise<string> {
     const files = { 'etc/issue': `version ${++this.versions}` };
-    const abilities = { registersKey: true, watchesTrial: true, opensTunnel: true, ...initramfs };
+    const abilities = { opensTunnel: true, ...initramfs };
     return `${name}/${await makeImage(join(this.directory, 'images'), { name, files, initramfs: abilities })}`;
   }
 

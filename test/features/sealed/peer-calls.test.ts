@@ -46,7 +46,7 @@ async function start(sealed = true, trusted?: string) {
   initFarm(directory, { interface: 'eth1', address: '10.11.0.1/24' }, []);
   writeFileSync(join(directory, 'farm.yaml'), JSON.stringify({ ...config, sealed, trusted_nodes: trusted }));
   const live = new LiveFarm({ directory, builtinOverlays, programFiles: [], log: silentLog });
-  const images = { current: () => undefined, registersKey: () => true };
+  const images = { current: () => undefined };
   const bootTracker = new BootTracker(live, systemClock, silentLog, { images, servesDhcp: true });
   const actions = new BootActions(live, silentLog);
   const seal = new Seal(live, async () => {});

@@ -35,7 +35,7 @@ describe('farm doctor', () => {
     ({ name: `n${id}`, id, address: `10.11.0.${id}`, stage: 'up', seal }) as const;
   const fine: SealFacts = {
     missingPackages: [],
-    oldImages: [],
+    imagesWithoutTunnel: [],
     status: { nodes: [node(1, { attested: true, secureBoot: true })] },
   };
 
@@ -53,10 +53,10 @@ describe('farm doctor', () => {
       node(2, { attested: true, secureBoot: false }),
       node(3, {}),
     ];
-    const facts = { missingPackages: ['wireguard-tools'], oldImages: ['classroom'], status: { nodes } };
+    const facts = { missingPackages: ['wireguard-tools'], imagesWithoutTunnel: ['classroom'], status: { nodes } };
     expect(sealFindings(farmWith('sealed: true\nunknown: register'), facts)).toMatchObject([
       { state: 'bad', hint: 'apt-get install wireguard-tools' },
-      { state: 'bad', hint: 'farm image build classroom' },
+      { state: 'bad', hint: expect.stringContaining('farm image update classroom') },
       { state: 'warn', message: expect.stringContaining('unknown: register') },
       { state: 'warn', message: expect.stringMatching(/^n1: the PC has no TPM/) },
       { state: 'warn', message: expect.stringMatching(/^n\[1-2\]: Secure Boot is off/) },

@@ -102,7 +102,7 @@ test.skipIf(busybox === undefined)(
     for (const table of ['builtin', 'softdep', 'alias']) write(`modules/modules.${table}`, '');
     write('firmware/bnx2/a.fw', 'what the card runs');
     const { bytes, about } = await buildInitramfs(initramfsOptions());
-    expect(about).toMatchObject({ modules: 2, choice: 'all', lacksFirmware: ['bna'], registersKey: true });
+    expect(about).toMatchObject({ modules: 2, choice: 'all', lacksFirmware: ['bna'] });
     expect(execFileSync('zstd', ['-dcq'], { input: bytes, maxBuffer: 1e8 }).toString('latin1')).toMatch(
       /lib\/firmware\/bnx2\/a\.fw\0+what the card runs/,
     );

@@ -93,7 +93,7 @@ describe('a modified version', () => {
     const kernel = { ...file, path: 'boot/vmlinuz-6.1.0-1' };
     const signal = AbortSignal.timeout(20_000);
     const { release } = await updateBootFiles(
-      { from, building, signingKey: undefined, onProgress: () => {}, signal },
+      { from, building, modules: 'all', signingKey: undefined, onProgress: () => {}, signal },
       [],
       [kernel, ...modules],
     );

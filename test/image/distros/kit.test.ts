@@ -15,6 +15,7 @@ import { elfHeader, type Files, runtime, writeRoot } from '../../support/viewed-
 const { signal } = new AbortController();
 const top = mkdtempSync(join(tmpdir(), 'farm-kit-'));
 const kit = join(top, 'kit.tar.gz');
+const node = new Map(['bin/node', 'node/ld.so', 'node/version'].map((path) => [path, Buffer.from('26.0.1')]));
 
 async function donorOf(files: Files): Promise<Donor> {
   const { directory, view } = await writeRoot({ ...files, 'loaders/ipxe.efi': 'a loader' });
@@ -41,7 +42,7 @@ function imported(from: string | undefined, shell = elfHeader(62)) {
 }
 
 beforeAll(async () => {
-  await writeKit(await donorOf(runtime), kit, signal);
+  await writeKit(await donorOf(runtime), node, kit, signal);
 });
 
 it('an import takes from it the loaders, busybox and the programs that the root lacks', {
@@ -50,13 +51,16 @@ it('an import takes from it the loaders, busybox and the programs that the root 
   const { directory, version, manifest } = await imported(kit).done;
   expect(readdirSync(join(directory, 'root/usr/lib/farm/runtime/bin'))).toEqual(['node', 'perl']);
   expect(readFileSync(join(directory, 'loaders/ipxe.efi'), 'utf8')).toBe('a loader');
+  expect(manifest.nodejs).toBe('26.0.1');
   expect(manifest.bootPackages).toEqual({ ipxe: '1.21' });
   expect(verifyVersion(directory, version, manifest, () => {})).toEqual([]);
   expect(readdirSync(directory)).not.toContain('supplies');
 });
 
-it('no kit is written from an image without Node.js', async () => {
-  await expect(writeKit(await donorOf({}), join(top, 'none'), signal)).rejects.toMatchObject({ code: 'image.kit' });
+it('no kit is written from an image without Perl', async () => {
+  await expect(writeKit(await donorOf({}), node, join(top, 'none'), signal)).rejects.toMatchObject({
+    code: 'image.kit',
+  });
   expect(readdirSync(top).filter((name) => name.includes('none'))).toEqual([]);
 });
 

@@ -49,7 +49,6 @@ it.each<[Files, RegExp]>([
   [{ 'usr/lib64/libnss_systemd.so.2': undefined }, /^users, no: .* systemd-libs$/],
   [{ 'etc/pam.d/system-auth': undefined, 'etc/pam.d/password-auth': undefined }, /^users, partly: /],
   [{ 'etc/systemd/system/getty.target': { link: '/dev/null' } }, /^boot, partly: .* systemctl unmask getty.target$/],
-  [{ 'usr/lib/farm/runtime/bin/node': undefined }, /^cluster, no: .*--kit FILE/],
   [{ 'usr/lib/farm/runtime/bin/criu': undefined }, /^migration, partly: .*CRIU/],
   [{ 'etc/systemd/system/multi-user.target.wants/firewalld.service': '' }, /^cluster, partly: .* disable firewalld$/],
   [{ 'etc/systemd/system/multi-user.target.wants/ntpd.service': '' }, /^time, partly: ntpd /],

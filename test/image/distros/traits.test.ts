@@ -30,23 +30,26 @@ it('paths are resolved as on the node', async () => {
   expect(architectureOf(await viewOf({ 'bin/sh': elfHeader(183) }))).toBe('arm64');
 });
 
-const nodeWith = (abi: number): Files => ({ 'usr/bin/node': `\0node_register_module_v${abi}\0` });
-
 it.each<[string, Files, string, readonly string[]]>([
-  ['Debian with all three', debian, '6.12.1', []],
+  ['Debian with both', debian, '6.12.1', []],
   ['Debian without CRIU', { ...debian, 'usr/sbin/criu': undefined }, '6.12.1', ['criu']],
-  ['EL9', rocky9, '5.14.0-570.el9.x86_64', ['node', 'perl', 'criu']],
-  ['EL8, whose kernel cannot run jobs', rocky8, '4.18.0-553.el8_10.x86_64', ['node', 'perl']],
-  ['EL9 with Node.js 16', { ...rocky9, ...nodeWith(93) }, '5.14.0', ['node', 'perl', 'criu']],
-  ['EL9 with Node.js 18 and Perl', { ...rocky9, ...nodeWith(108), ...perlIn('usr/lib64/perl5') }, '5.14.0', ['criu']],
+  ['EL9', rocky9, '5.14.0-570.el9.x86_64', ['perl', 'criu']],
+  ['EL8, whose kernel cannot run jobs', rocky8, '4.18.0-553.el8_10.x86_64', ['perl']],
+  ['EL9 with Perl', { ...rocky9, ...perlIn('usr/lib64/perl5') }, '5.14.0', ['criu']],
   [
     'EL9 with a part of Perl',
-    { ...rocky9, ...nodeWith(108), ...perlIn('usr/lib64/perl5'), 'usr/lib64/perl5/POSIX.pm': undefined },
+    { ...rocky9, ...perlIn('usr/lib64/perl5'), 'usr/lib64/perl5/POSIX.pm': undefined },
     '5.14.0',
     ['perl', 'criu'],
   ],
   ['a root that has a runtime', { ...rocky9, ...runtime }, '5.14.0', []],
-  ['a container that can still get an init', { 'usr/bin/dnf': '' }, '6.12.1', ['node', 'perl', 'criu']],
+  [
+    'a root whose runtime has only Node.js',
+    { ...rocky9, 'usr/lib/farm/runtime/bin/node': '' },
+    '5.14.0',
+    ['perl', 'criu'],
+  ],
+  ['a container that can still get an init', { 'usr/bin/dnf': '' }, '6.12.1', ['perl', 'criu']],
   ['a busybox root, which starts no agent', { 'sbin/init': '' }, '6.12.1', []],
 ])('the runtime for %s', async (_, files, release, programs) => {
   expect(wantedPrograms(await viewOf(files), release)).toEqual(programs);

@@ -15,7 +15,7 @@ afterAll(() => rmSync(scratch, { recursive: true }));
 
 const elsewhere: readonly (readonly [RegExp, string])[] = [
   [/^npm (run demo|test)/, 'takes minutes: test/long/container.test.ts'],
-  [/ \/usr\/local\/(lib\/node_modules|bin)\/farm/, 'changes this machine: test/interop/agent/node-versions.test.ts'],
+  [/ \/usr\/local\/(lib\/node_modules|bin)\/farm/, 'changes this machine: test/interop/cli/npm-installs.test.ts'],
   [/^npm install/, 'changes this machine: test/machines/installs.test.ts'],
   [/^farm image build/, 'takes minutes: test/machines/image.test.ts; what goes on from it has a made one'],
   [/^farm image import/, 'needs a root: test/interop/image/image-import.test.ts'],

@@ -103,9 +103,7 @@ describe('the Debian package', () => {
     ).toEqual([]);
     expect(lines.filter((line) => !/ 2025-11-21 \d\d:\d\d /.test(line))).toEqual([]);
     // The library for CRIU runs on the nodes, like the deputy. koffi is there for servers of every architecture.
-    const builds = ['arm', 'arm64', 'ia32', 'loong64', 'ppc64', 'riscv64', 'x64'].flatMap((name) =>
-      name === 'arm64' || name === 'x64' ? [`${name}-glibc`, `${name}-musl`] : `${name}-glibc`,
-    );
+    const builds = ['arm', 'arm64', 'ia32', 'loong64', 'ppc64', 'riscv64', 'x64'].flatMap((name) => `${name}-glibc`);
     expect(lines.filter((line) => /\.(?:node|bare|so|map|ts)$|node_modules/.test(line))).toEqual([
       expect.stringMatching(/\/farm-criu\.so$/),
       ...builds.map((build) => expect.stringContaining(`/dist/native/koffi-${build}.node`)),

@@ -12,7 +12,7 @@ it('a node forgets once for each key that it has registered', { timeout: 180_000
   const farm = new MountingFarm();
   onTestFinished(() => farm.remove());
   await farm.build(undefined, ', forget: true');
-  const image = { name: 'debian-13', files: { 'etc/issue': 'y' }, initramfs: { registersKey: true } };
+  const image = { name: 'debian-13', files: { 'etc/issue': 'y' } };
   const path = `/debian-13/${await makeImage(`${farm.directory}/images`, image)}`;
   await farm.serve();
   const mount = async () => (await farm.nfs.mount(path)).handle ?? expect.unreachable();

@@ -19,7 +19,7 @@ function starting(self: number, other: number): string {
     'mkdir -p /run/test-mfs',
     '[ -p /run/test-mfs/in ] || mkfifo /run/test-mfs/in',
     'exec 9<> /run/test-mfs/in',
-    `UV_THREADPOOL_SIZE=32 nice -n -20 node /root/mfs-node.mjs '${settings}' <&9 > /run/test-mfs/out 2>&1 & echo $! > /run/test-mfs/pid`,
+    `UV_THREADPOOL_SIZE=32 nice -n -20 /usr/lib/farm/runtime/bin/node /root/mfs-node.mjs '${settings}' <&9 > /run/test-mfs/out 2>&1 & echo $! > /run/test-mfs/pid`,
     'until grep -q ready /run/test-mfs/out; do sleep 0.5; done',
     'grep -q mfs.mounted /run/test-mfs/out',
   ].join('\n');

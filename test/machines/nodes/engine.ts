@@ -21,7 +21,7 @@ export function jobsMoveByEngine(nodes: () => ThreeNodes): void {
   ): Promise<Readonly<Record<string, Record<string, unknown>>>> {
     const said = await on(
       'n1',
-      `node /root/job-node.mjs move ${where} ${names.join(' ')} 2> /run/jobs.err; cat /run/jobs.err >&2`,
+      `/usr/lib/farm/runtime/bin/node /root/job-node.mjs move ${where} ${names.join(' ')} 2> /run/jobs.err; cat /run/jobs.err >&2`,
       fixtureSeconds,
     );
     const lines = said
@@ -33,7 +33,7 @@ export function jobsMoveByEngine(nodes: () => ThreeNodes): void {
   beforeAll(async () => {
     await on(
       'n2',
-      'node /root/job-node.mjs serve 4670 > /run/serve.out 2>&1 & echo $! > /run/serve.pid; until grep -q ready /run/serve.out; do sleep 0.5; done',
+      '/usr/lib/farm/runtime/bin/node /root/job-node.mjs serve 4670 > /run/serve.out 2>&1 & echo $! > /run/serve.pid; until grep -q ready /run/serve.out; do sleep 0.5; done',
     );
     await on('n1', 'mkdir -p /home/jobs');
   });
@@ -86,7 +86,7 @@ export function jobsMoveByEngine(nodes: () => ThreeNodes): void {
     it('survives its agent and is found by the next one', async () => {
       const said = await on(
         'n1',
-        'node /root/job-node.mjs leave 2> /dev/null; node /root/job-node.mjs find 2> /dev/null',
+        '/usr/lib/farm/runtime/bin/node /root/job-node.mjs leave 2> /dev/null; /usr/lib/farm/runtime/bin/node /root/job-node.mjs find 2> /dev/null',
       );
       expect(said).toContain('{"id":"50","text":"one\\ntwo\\n","status":5}');
     });

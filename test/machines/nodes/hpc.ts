@@ -10,7 +10,7 @@ import { controlFactor, secondsTaken } from '../../support/time-limits.ts';
  * start a program.
  */
 const start =
-  'node /root/hpc-node.mjs /test-hpc 4999 > /run/hpc-node.out 2>&1 & echo $! > /run/hpc-node.pid; until grep -q hpc.mounted /run/hpc-node.out; do sleep 0.5; done';
+  '/usr/lib/farm/runtime/bin/node /root/hpc-node.mjs /test-hpc 4999 > /run/hpc-node.out 2>&1 & echo $! > /run/hpc-node.pid; until grep -q hpc.mounted /run/hpc-node.out; do sleep 0.5; done';
 
 export function hpcWorks(nodes: () => ThreeNodes): void {
   const n1 = (line: string) => nodes().on('n1', line);

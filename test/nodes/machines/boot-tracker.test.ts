@@ -27,7 +27,7 @@ beforeAll(() => {
   );
   live = new LiveFarm({ directory, builtinOverlays: [top], programFiles: [], log: silentLog });
   bootTracker = new BootTracker(live, { now: () => 1000 }, silentLog, {
-    images: { current: () => undefined, registersKey: () => false },
+    images: { current: () => undefined },
     servesDhcp: true,
   });
 });

@@ -15,6 +15,6 @@ echo +memory > cgroup.subtree_control
 mkdir short
 echo 44M > short/memory.max
 # The pages of Node.js are read outside the limit, or the machine would do little but decompress them again.
-node --eval 0
+/usr/lib/farm/runtime/bin/node --eval 0
 echo $$ > short/cgroup.procs
 exec "$@"

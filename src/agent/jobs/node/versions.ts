@@ -24,7 +24,6 @@ export function versionMismatch(here: Versions, there: Versions): string | undef
 
 /** `criu`: the version from `criu --version`, or empty. */
 export async function ownVersions(criu: string, image: string): Promise<Versions> {
-  // In a startup snapshot, os.release() returns the build host's kernel.
   const kernel = (await readFile('/proc/sys/kernel/osrelease', 'latin1')).trim();
   return { agent: jobProtocol, kernel, criu, image, features: ownFeatures() };
 }

@@ -204,7 +204,7 @@ describe('a laptop', () => {
 describe('the administrator', () => {
   it('is told of a TPM that does not sign, and not to switch it on', async () => {
     expect(await lab.farm('status')).toContain('Attested by a TPM: n2. TPM does not sign: n1.');
-    const facts = { missingPackages: [], oldImages: [], status: await fetchStatus(lab.directory) };
+    const facts = { missingPackages: [], imagesWithoutTunnel: [], status: await fetchStatus(lab.directory) };
     const findings = sealFindings(loadFarm(lab.directory), facts).filter(({ message }) => message.includes('TPM'));
     expect(findings).toMatchObject([{ message: expect.stringContaining('n1: the TPM does not sign') }]);
   });

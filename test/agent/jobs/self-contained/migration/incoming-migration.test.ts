@@ -1,10 +1,10 @@
 // Tests that a migration target closes the stream itself: once it stops reading, it cannot see the source close.
 
+import { duplexPair } from 'node:stream';
 import { expect, test } from 'vitest';
 import type { ArrivingJob, JobEngine } from '../../../../../src/agent/jobs/self-contained/job/types.ts';
 import { IncomingMigration } from '../../../../../src/agent/jobs/self-contained/migration/incoming-migration.ts';
 import { write } from '../../../../../src/agent/jobs/self-contained/migration/lines.ts';
-import { duplexPair } from '../../../../../src/base/duplex-pair.ts';
 import { FarmError } from '../../../../../src/base/errors.ts';
 import { defaultJobOptions, initialJobMetadata } from '../../../../../src/cluster/messages/job-metadata.ts';
 import { jobSpec } from '../../../../support/fake-engine.ts';

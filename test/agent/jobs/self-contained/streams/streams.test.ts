@@ -1,6 +1,6 @@
 // Job streams deliver each byte exactly once despite migrations, disconnects and back pressure.
 
-import { PassThrough, type Readable, Writable } from 'node:stream';
+import { duplexPair, PassThrough, type Readable, Writable } from 'node:stream';
 import * as fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import type { AttachedStreams, RunningJob } from '../../../../../src/agent/jobs/self-contained/job/types.ts';
@@ -14,7 +14,6 @@ import {
   streamFrameDecoder,
 } from '../../../../../src/agent/messages/stream-frames.ts';
 import { type Ended, type StreamsHeader, streamsPurpose } from '../../../../../src/agent/messages/streams.ts';
-import { duplexPair } from '../../../../../src/base/duplex-pair.ts';
 import { WireError } from '../../../../../src/base/errors.ts';
 import type { StreamPositions } from '../../../../../src/cluster/messages/job-metadata.ts';
 import type { JobSpec } from '../../../../../src/cluster/messages/job-spec.ts';

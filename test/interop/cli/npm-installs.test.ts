@@ -1,4 +1,4 @@
-// Installs farm by the manual's commands on the oldest supported Node.js and on this one, and serves real clients.
+// Installs farm by the manual's commands with only Node.js and the tools that it names, and serves real clients.
 import { execFile, execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,23 +11,21 @@ import { itInLongForm } from '../../support/long-form.ts';
 import { WiredRoom } from '../support/wired-room.ts';
 
 const scratch = mkdtempSync(join(tmpdir(), 'farm-versions-'));
-const { version, engines } = JSON.parse(readFileSync(join(top, 'package.json'), 'utf8'));
+const { version } = JSON.parse(readFileSync(join(top, 'package.json'), 'utf8'));
 const env = { ...process.env, ...registryCertificates, npm_config_prefer_offline: 'true', npm_config_audit: 'false' };
-/** The search path of each Node.js with its npm. */
-const paths = { oldest: '', newest: '' };
+/** The latest major version of npm is installed here, since the one that comes with Node.js may be older. */
+const npmPrefix = join(top, '.farm/npm12');
+const path = `${npmPrefix}/bin:${dirname(process.execPath)}`;
 /** The compiler is there only under its plain name. Git's scripts need basename, sed and uname. */
 const buildTools = ['npm', 'sh', 'git', 'basename', 'sed', 'uname', 'gcc', 'as', 'ld'];
 
-beforeAll(async () => {
-  const { installNode, installNpm } = await import(join(top, 'scripts/other-node.mjs'));
-  // conda-forge has no version N.0.
-  paths.oldest = installNode(`${engines.node.replace('>=', '')}.1`);
-  const newest = dirname(process.execPath);
-  paths.newest = `${installNpm('12', newest, env)}:${newest}`;
+beforeAll(() => {
+  if (!existsSync(join(npmPrefix, 'bin/npm')))
+    execFileSync('npm', ['install', '--global', '--prefix', npmPrefix, 'npm@12'], { env, stdio: 'pipe' });
   // Older versions of npm would rebuild the program under the other tests, in spite of --ignore-scripts.
   execFileSync('npm', ['pack', '--ignore-scripts', '--silent', '--pack-destination', scratch], {
     cwd: top,
-    env: { ...env, PATH: paths.newest },
+    env: { ...env, PATH: path },
   });
 }, 600_000);
 afterAll(() => rmSync(scratch, { recursive: true }));
@@ -42,12 +40,12 @@ function documented(word: string): string {
 }
 
 /** Runs `script` where only Node.js and `tools` can be found, and returns the prefix that it has installed into. */
-async function install(node: keyof typeof paths, tools: readonly string[], script: string): Promise<string> {
+async function install(tools: readonly string[], script: string): Promise<string> {
   const prefix = mkdtempSync(join(scratch, 'prefix-'));
   const bin = join(prefix, 'bin');
   mkdirSync(bin);
   for (const tool of ['node', ...tools]) {
-    const found = `${paths[node]}:/usr/bin`.split(':').find((directory) => existsSync(join(directory, tool)));
+    const found = `${path}:/usr/bin`.split(':').find((directory) => existsSync(join(directory, tool)));
     symlinkSync(`${found}/${tool}`, join(bin, tool));
   }
   await promisify(execFile)('/bin/sh', ['-ec', script.replaceAll('/usr/local', prefix)], {
@@ -77,21 +75,21 @@ async function expectToServe(prefix: string): Promise<void> {
 }
 
 describe('farm serves DHCP, TFTP, HTTP and NFS', { timeout: 600_000 }, () => {
-  test.each(['oldest', 'newest'] as const)('from the tarball, with only the %s Node.js and npm', async (node) => {
-    await expectToServe(await install(node, ['npm'], documented('-g ./farm-VERSION.tgz')));
+  test('from the tarball, with only Node.js and npm', async () => {
+    await expectToServe(await install(['npm'], documented('-g ./farm-VERSION.tgz')));
   });
 
   test('from the tarball, without npm', async () => {
     const script = ['mkdir -p', 'tar -xzf', 'ln -s'].map((word) => documented(word)).join('\n');
-    await expectToServe(await install('newest', ['mkdir', 'tar', 'gzip', 'ln'], script));
+    await expectToServe(await install(['mkdir', 'tar', 'gzip', 'ln'], script));
   });
 
   itInLongForm('from a git URL, with npm 12 and a plain gcc', async () => {
-    await expectToServe(await install('newest', buildTools, documented('git+file')));
+    await expectToServe(await install(buildTools, documented('git+file')));
   });
 
   itInLongForm('from a clone, with npm 12 and a plain gcc', async () => {
     const script = `git clone -q ${top} clone; cd clone; ${documented('npm install && ')}`;
-    await expectToServe(await install('newest', buildTools, script));
+    await expectToServe(await install(buildTools, script));
   });
 });
