@@ -25,7 +25,7 @@ export function koffi(): typeof Koffi {
   } catch (error) {
     throw new FarmError(
       'program.native',
-      `farm's native module, which reads ACLs and makes special files, cannot be loaded: ${errorMessage(error)}`,
+      `farm's native module, which calls the C library, cannot be loaded: ${errorMessage(error)}`,
       'install farm again, on a file system without noexec (farm docs getting-started/installation#architectures)',
       error,
     );

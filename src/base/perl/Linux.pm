@@ -175,14 +175,11 @@ sub SOCK_STREAM() { 1 }
 sub SOCK_DGRAM() { 2 }
 sub SOCK_RAW() { 3 }
 sub IPPROTO_ICMP() { 1 }
-sub IPPROTO_UDP() { 17 }
 sub IPPROTO_IPV6() { 41 }
 sub SOL_SOCKET() { 1 }
 sub SOL_RAW() { 255 }
 sub SO_REUSEADDR() { 2 }
-sub SO_BINDTODEVICE() { 25 }
 sub SO_ATTACH_FILTER() { 26 }
-sub SO_RCVBUFFORCE() { 33 }
 sub SCM_RIGHTS() { 1 }
 sub ICMP_FILTER() { 1 }
 sub ICMP_ECHOREPLY() { 0 }

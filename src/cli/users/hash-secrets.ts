@@ -1,10 +1,9 @@
-// Hashes the passwords of a list on all CPUs.
+// Hashes the passwords of a list, and reports the progress.
 
-import { availableParallelism } from 'node:os';
 import { hashPasswords } from '../../base/crypt/crypt.ts';
 import type { Secret } from '../../users/person.ts';
 
-/** A process takes as long to start as a few hashes, and progress is reported for each batch. */
+/** The passwords that are hashed between two reports of the progress. */
 const batchSize = 50;
 
 /** Returns the value of `password` in farm.yaml for each secret. */
@@ -25,19 +24,11 @@ async function hashInBatches(
   passwords: readonly string[],
   onProgress: (done: number, total: number) => void,
 ): Promise<readonly string[]> {
-  const batches: (readonly string[])[] = [];
-  let started = 0;
-  let done = 0;
-  const work = async (): Promise<void> => {
-    while (started * batchSize < passwords.length) {
-      const index = started++;
-      const hashes = await hashPasswords(passwords.slice(index * batchSize, started * batchSize));
-      batches[index] = hashes;
-      done += hashes.length;
-      onProgress(done, passwords.length);
-    }
-  };
+  const hashes: string[] = [];
   onProgress(0, passwords.length);
-  await Promise.all(Array.from({ length: availableParallelism() }, work));
-  return batches.flat();
+  while (hashes.length < passwords.length) {
+    hashes.push(...(await hashPasswords(passwords.slice(hashes.length, hashes.length + batchSize))));
+    onProgress(hashes.length, passwords.length);
+  }
+  return hashes;
 }

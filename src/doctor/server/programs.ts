@@ -40,7 +40,7 @@ export const missingPackFinding: Finding = {
   hint: `run ${installCommand('gcc', 'libc6-dev', 'libsodium-dev', 'libzstd-dev')}, install farm again, and build the images again`,
 };
 
-/** Without the module, nodes cannot create files in shared paths. */
+/** Without the module, the server cannot answer DHCP, and nodes cannot create files in shared paths. */
 export function nativeModuleFindings(): readonly Finding[] {
   try {
     koffi();

@@ -1,12 +1,8 @@
 // Tests unprivileged UDP sockets. test/interop/protocols/dhcp/dhcp.test.ts covers binding to interfaces.
-import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { readFileSync, readlinkSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
 import { ipv4 } from '../../../src/base/addresses.ts';
 import { openUdp } from '../../../src/base/network/datagrams.ts';
-import { boundSockets } from '../../../src/base/network/passed-sockets.ts';
-import { bindWithDescriptor } from '../../../src/base/network/udp-descriptor.ts';
 
 const loopback = ipv4('127.0.0.1');
 
@@ -58,22 +54,13 @@ test('a socket bound to loopback receives from loopback', async () => {
   socket.close();
 });
 
-test('sockets that are bound at the same time as others each get their own descriptor', async () => {
-  const newSocket = () => {
-    const socket = createSocket('udp4');
-    onTestFinished(() => void socket.close());
-    return socket;
-  };
-  const sockets = [newSocket(), newSocket()];
-  const fds = await Promise.all(
-    sockets.map((socket) =>
-      bindWithDescriptor(socket, async () => {
-        for (const each of [newSocket(), socket, newSocket()])
-          await new Promise<void>((resolve) => each.bind(0, loopback, resolve));
-      }),
-    ),
-  );
-  const bound = boundSockets((transport) => readFileSync(`/proc/self/net/${transport}`, 'latin1'));
-  const ports = fds.map((fd) => bound.get(readlinkSync(`/proc/self/fd/${fd}`).replace(/\D/g, ''))?.port);
-  expect(ports).toEqual(sockets.map((socket) => socket.address().port));
+test('a port that is taken on an interface is reported, and is free again once it is closed', async () => {
+  const options = { address: loopback, interface: 'lo' };
+  const holder = await openUdp({ ...options, port: 0 });
+  const { port } = holder.address();
+  await expect(openUdp({ ...options, port })).rejects.toMatchObject({ code: 'port.taken' });
+  await once(holder.close(), 'close');
+  const next = await openUdp({ ...options, port });
+  onTestFinished(() => void next.close());
+  expect(next.address()).toMatchObject({ address: loopback, port });
 });

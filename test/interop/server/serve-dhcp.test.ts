@@ -572,24 +572,15 @@ describe.skipIf(lacking !== undefined)(`DHCP in farm serve${lacking === undefine
     expect(udhcpc('a')['ip']).toBe(before);
   });
 
-  it('reports a missing interface and missing perl', () => {
+  it('reports a missing interface', () => {
     const directory = newFarm([]);
     const path = join(directory, 'farm.yaml');
-    const run = (env: NodeJS.ProcessEnv) =>
+    const run = () =>
       spawnSync('ip', ['netns', 'exec', spaces.server, process.execPath, command, '-C', directory, 'serve'], {
         encoding: 'utf8',
         timeout: 20_000,
-        env,
       });
-    mkdirSync(join(folder, 'bin'), { recursive: true });
-    const ipPath = execFileSync('sh', ['-c', 'command -v ip'], { encoding: 'utf8' }).trim();
-    symlinkSync(ipPath, join(folder, 'bin', 'ip'));
-    expect(run({ PATH: join(folder, 'bin') }).stderr).toMatch(
-      /^farm: .*perl did not start.*\n {2}apt-get install perl-base/,
-    );
     writeFileSync(path, readFileSync(path, 'utf8').replace('interface: farm0', 'interface: nosuch0'));
-    expect(run(process.env).stderr).toMatch(
-      /^farm: there is no network interface nosuch0\n {2}list them with: ip -br link/,
-    );
+    expect(run().stderr).toMatch(/^farm: there is no network interface nosuch0\n {2}list them with: ip -br link/);
   });
 });
