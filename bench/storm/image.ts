@@ -91,7 +91,7 @@ function shrinkParts(directory: string, scale: number): void {
 /** Returns undefined for an older image, which has no pack. */
 async function shrinkPack(file: string, scale: number): Promise<Pack | undefined> {
   if (!existsSync(file)) return undefined;
-  const paths = await packedPaths(file);
+  const paths = packedPaths(file);
   shrink(file, scale);
   writeFileSync(`${file}${piecesSuffix}`, await pieceList(file));
   const { size, sha256 } = describe(file);

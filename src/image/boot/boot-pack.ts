@@ -3,6 +3,7 @@
 import { createReadStream, createWriteStream, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
+import { zstdDecompressSync } from 'node:zlib';
 import { run } from '../../base/processes.ts';
 import { resolveBasePath } from '../../vfs/base.ts';
 import { imageBase } from '../../vfs/image-base.ts';
@@ -45,9 +46,9 @@ export async function writeBootPack(building: string, signal: AbortSignal): Prom
   });
 }
 
-/** Returns the absolute paths of the files in a pack. Throws `program.*`. */
-export async function packedPaths(packFile: string): Promise<string[]> {
-  const bytes = await run('zstd', ['--decompress', '--stdout', '--quiet', packFile]);
+/** Returns the absolute paths of the files in a pack. */
+export function packedPaths(packFile: string): string[] {
+  const bytes = zstdDecompressSync(readFileSync(packFile));
   const lines = bytes.toString('latin1', 0, bytes.indexOf('\n\n')).split('\n');
   return lines.map((line) => line.replace(/^(\S+ ){4}/, '/'));
 }

@@ -1,56 +1,57 @@
-// Finds the proxy for an address in HTTPS_PROXY, HTTP_PROXY and NO_PROXY, by the rules of docker and podman (Go's
-// httpproxy).
-import { BlockList, isIP } from 'node:net';
-import { FarmError } from '../../base/errors.ts';
+// Reads the proxy for a registry from HTTPS_PROXY, HTTP_PROXY and NO_PROXY, and explains its failures. The agents of
+// node:http and node:https make the connection, and apply NO_PROXY.
+import type { ProxyEnv } from 'node:http';
+import { errorMessage, FarmError, hasCode } from '../../base/errors.ts';
 
-/** Returns undefined for a direct connection. Throws `FarmError` `registry.proxy`. */
-export function proxyFor(url: URL, env: NodeJS.ProcessEnv): URL | undefined {
-  const name = url.protocol === 'https:' ? 'HTTPS_PROXY' : 'HTTP_PROXY';
-  const value = settingOf(env, name);
-  if (value === undefined || isDirect(url, settingOf(env, 'NO_PROXY') ?? '')) return undefined;
-  const text = /^[a-z][a-z0-9+.-]*:\/\//i.test(value) ? value : `http://${value}`;
-  const proxy = URL.canParse(text) ? new URL(text) : undefined;
-  if (proxy !== undefined && /^https?:$/.test(proxy.protocol) && proxy.hostname !== '') return proxy;
-  // Omit the value, which may contain a password.
-  throw new FarmError(
-    'registry.proxy',
-    `${name} is not the URL of an HTTP proxy`,
-    'write it as http://proxy.lan:3128, or http://USER:PASSWORD@proxy.lan:3128',
-  );
+export interface ProxySettings {
+  readonly url: URL;
+  /** The option of an agent. */
+  readonly proxyEnv: ProxyEnv;
 }
 
-function settingOf(env: NodeJS.ProcessEnv, name: string): string | undefined {
-  return env[name] || env[name.toLowerCase()] || undefined;
+/** A proxy would take these for its own machine. */
+const loopback = 'localhost,127.0.0.0-127.255.255.255,::1';
+
+/** Returns undefined if no proxy is set for the protocol of `target`. Throws `FarmError` `registry.proxy`. */
+export function proxyFor(target: URL, env: NodeJS.ProcessEnv): ProxySettings | undefined {
+  const name = target.protocol === 'https:' ? 'HTTPS_PROXY' : 'HTTP_PROXY';
+  const value = env[name] || env[name.toLowerCase()];
+  if (!value) return undefined;
+  const url = URL.parse(value.includes('://') ? value : `http://${value}`);
+  // Node.js would ignore any other value, and connect directly. The message omits it, since it may have a password.
+  if (url === null || !/^https?:$/.test(url.protocol))
+    throw new FarmError(
+      'registry.proxy',
+      `${name} is not the URL of an HTTP proxy`,
+      'write it as http://proxy.lan:3128, or http://USER:PASSWORD@proxy.lan:3128',
+    );
+  return { url, proxyEnv: { [name]: url.href, NO_PROXY: `${loopback},${env['NO_PROXY'] || env['no_proxy'] || ''}` } };
 }
 
-/** Matches loopback and NO_PROXY entries: `*`, a network, or a domain or address with optional port. */
-function isDirect(url: URL, exceptions: string): boolean {
-  const host = url.hostname
-    .toLowerCase()
-    .replace(/^\[|\]$/g, '')
-    .replace(/\.$/, '');
-  const port = url.port || (url.protocol === 'https:' ? '443' : '80');
-  if (host === 'localhost' || isWithin(host, '127.0.0.0/8') || host === '::1') return true;
-  return exceptions.split(',').some((part) => {
-    const wanted = part.trim().toLowerCase();
-    if (wanted === '' || wanted === '*') return wanted === '*';
-    if (wanted.includes('/')) return isWithin(host, wanted);
-    const [, inBrackets, plain, wantedPort = port] = /^(?:\[(.*)\]|([^:]*|.*:.*:.*))(?::(\d+))?$/.exec(wanted) ?? [];
-    const name = (inBrackets ?? plain ?? '').replace(/^\*(?=\.)/, '');
-    if (name === '' || wantedPort !== port) return false;
-    return name.startsWith('.')
-      ? host.endsWith(name)
-      : host === name || (isIP(name) === 0 && host.endsWith(`.${name}`));
-  });
+/** Returns undefined unless the proxy has caused `error`, and another attempt would fail too. */
+export function proxyFailure(proxy: URL, target: URL, error: Error): FarmError | undefined {
+  // A host with several addresses has an error for each.
+  const [first] = error instanceof AggregateError ? error.errors : [error];
+  const { statusCode, hostname, port }: { statusCode?: number; hostname?: string; port?: number } = first;
+  if (statusCode === 407) return proxyLoginError(proxy);
+  if (statusCode !== undefined && statusCode < 500)
+    return proxyError(proxy, `cannot connect to ${target.hostname}:${portOf(target)}: status ${statusCode}`);
+  const isAboutProxy = hostname === proxy.hostname || port === portOf(proxy);
+  return isAboutProxy && hasCode(error, ['ECONNREFUSED', 'ENOTFOUND'])
+    ? proxyError(proxy, `cannot be reached: ${errorMessage(first)}`, error)
+    : undefined;
 }
 
-function isWithin(host: string, network: string): boolean {
-  const [address = '', prefix = ''] = network.split('/');
-  const family = isIP(address);
-  if (family === 0 || isIP(host) !== family || !/^\d{1,3}$/.test(prefix) || Number(prefix) > (family === 4 ? 32 : 128))
-    return false;
-  const type = family === 4 ? 'ipv4' : 'ipv6';
-  const list = new BlockList();
-  list.addSubnet(address, Number(prefix), type);
-  return list.check(host, type);
+export function proxyLoginError(proxy: URL): FarmError {
+  return proxyError(proxy, 'requires a valid user and password');
+}
+
+function proxyError(proxy: URL, why: string, cause?: unknown): FarmError {
+  const hint =
+    'correct HTTPS_PROXY or HTTP_PROXY; NO_PROXY=HOST leaves the proxy out for a registry in your own network';
+  return new FarmError('registry.proxy', `the proxy ${proxy.host} ${why}`, hint, cause);
+}
+
+function portOf({ port, protocol }: URL): number {
+  return Number(port || (protocol === 'https:' ? 443 : 80));
 }

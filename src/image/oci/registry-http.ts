@@ -1,11 +1,17 @@
 // Sends a registry request and follows redirects (RFC 9110 15.4). Never forwards credentials across origins or
 // downgrades from TLS.
 
-import type { IncomingMessage } from 'node:http';
+import { addAbortListener } from 'node:events';
+import http, { type IncomingMessage } from 'node:http';
+import https from 'node:https';
 import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
-import { type CertificateProblem, certificateProblem, isCertificateError } from '../../base/network/trusted-cas.ts';
-import { prepareRequest, proxyError, proxyUnreachableError } from './connection.ts';
-import { proxyFor } from './proxy.ts';
+import {
+  type CertificateProblem,
+  certificateProblem,
+  isCertificateError,
+  trustedCas,
+} from '../../base/network/trusted-cas.ts';
+import { proxyFailure, proxyFor, proxyLoginError } from './proxy.ts';
 
 export interface RegistryRequest {
   readonly url: URL;
@@ -64,29 +70,27 @@ export async function sendRegistryRequest(request: RegistryRequest): Promise<Inc
 
 async function sendOnce({ url, method, headers, body, env, signal }: RegistryRequest): Promise<IncomingMessage> {
   const proxy = proxyFor(url, env);
-  const settings = {
+  const { Agent, request } = url.protocol === 'https:' ? https : http;
+  const outgoing = request(url, {
     method,
     headers: { ...headers, 'user-agent': 'farm', 'accept-encoding': 'identity' },
+    agent: new Agent({ proxyEnv: proxy?.proxyEnv, secureContext: trustedCas() }),
     timeout: idleTimeoutMs,
     signal,
-  };
-  const begin = await prepareRequest(url, proxy, settings).catch((error: Error) => {
-    throw signal.aborted ? signal.reason : failure(error, url);
   });
-  const response = await new Promise<IncomingMessage>((settle, reject) => {
-    const outgoing = begin();
-    const absent = (error: Error): Error | undefined =>
-      proxy === undefined || url.protocol === 'https:' ? undefined : proxyUnreachableError(proxy, error);
-    outgoing.on('response', settle);
-    outgoing.on('timeout', () =>
-      outgoing.destroy(new TransientError(`${url.host} has been silent for ${idleTimeoutMs / 1000} s`)),
-    );
-    outgoing.on('error', (error) => reject(signal.aborted ? signal.reason : (absent(error) ?? failure(error, url))));
-    outgoing.end(body);
-  });
+  const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>();
+  // A request reports its abort only once the proxy has opened the tunnel.
+  using _ = addAbortListener(signal, () => reject(signal.reason));
+  outgoing.on('response', resolve);
+  outgoing.on('timeout', () =>
+    outgoing.destroy(new TransientError(`${url.host} has been silent for ${idleTimeoutMs / 1000} s`)),
+  );
+  outgoing.on('error', (error) => reject((proxy && proxyFailure(proxy.url, url, error)) ?? failure(error, url)));
+  outgoing.end(body);
+  const response = await promise;
   if (proxy === undefined || response.statusCode !== 407) return response;
   response.destroy();
-  throw proxyError(proxy, 'requires a valid user and password');
+  throw proxyLoginError(proxy.url);
 }
 
 const certificateHints: Readonly<Record<CertificateProblem['kind'], string>> = {

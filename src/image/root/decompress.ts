@@ -1,7 +1,7 @@
-// Detects and decompresses streams: gzip (RFC 1952) in process; zstd, xz and bzip2 with external programs.
-import { Readable } from 'node:stream';
+// Detects and decompresses streams: gzip (RFC 1952) and zstd (RFC 8878) in process; xz and bzip2 with external programs.
+import { Readable, type Transform } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { createGunzip } from 'node:zlib';
+import { constants, createGunzip, createZstdDecompress } from 'node:zlib';
 import { FarmError, systemCode } from '../../base/errors.ts';
 import { failureOf, startProgram } from '../../base/processes.ts';
 
@@ -24,8 +24,9 @@ export function detectCompression(start: Buffer): Compression | undefined {
   return magics.find(([magic]) => hex.startsWith(magic))?.[1];
 }
 
-/** A hostile stream can demand excessive memory. */
-const limits = { xz: ['--memlimit-decompress=256MiB'], zstd: ['--memory=256MB'], bzip2: [] } as const;
+/** Both allow 256 MiB, since a hostile stream can demand excessive memory. */
+const limits = { xz: ['--memlimit-decompress=256MiB'], bzip2: [] } as const;
+const zstdLimits = { params: { [constants.ZSTD_d_windowLogMax]: 28 } };
 
 /**
  * Unrecognized data passes through unchanged. Throws `FarmError` `program.missing`, `image.packed` or an error from
@@ -46,21 +47,25 @@ export async function* decompressed(chunks: AsyncIterable<Uint8Array>): AsyncGen
   })();
   const compression = detectCompression(Buffer.concat(first).subarray(0, magicBytes));
   if (compression === undefined) yield* all;
-  else if (compression === 'gzip') yield* gunzipped(all);
+  else if (compression === 'gzip') yield* inProcess(all, compression, createGunzip());
+  else if (compression === 'zstd') yield* inProcess(all, compression, createZstdDecompress(zstdLimits));
   else yield* byProgram(all, compression, limits[compression]);
 }
 
-async function* gunzipped(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  const gunzip = createGunzip();
-  const fed = pipeline(Readable.from(chunks, { objectMode: false }), gunzip);
+async function* inProcess(
+  chunks: AsyncIterable<Uint8Array>,
+  compression: Compression,
+  unpacker: Transform,
+): AsyncGenerator<Uint8Array> {
+  const fed = pipeline(Readable.from(chunks, { objectMode: false }), unpacker);
   fed.catch(() => {}); // rethrown by the loop below
   try {
-    for await (const chunk of gunzip) yield chunk;
+    for await (const chunk of unpacker) yield chunk;
   } catch (error) {
-    if (!/^Z_/.test(systemCode(error) ?? '')) throw error;
+    if (!/^Z(?:STD)?_/.test(systemCode(error) ?? '')) throw error;
     throw new FarmError(
       'image.packed',
-      `the gzip data is damaged: ${error instanceof Error ? error.message : ''}`,
+      `the ${compression} data is damaged: ${error instanceof Error ? error.message : ''}`,
       undefined,
       error,
     );

@@ -40,7 +40,7 @@ test('a program brings its libraries, through symlinks', async () => {
     'usr/lib/libc-2.41.so': 'libc',
     'opt/other/libc.so.6': 'another',
   });
-  expect(await packedPaths(pack)).toEqual(['/usr/bin/bash', '/usr/lib/libc-2.41.so']);
+  expect(packedPaths(pack)).toEqual(['/usr/bin/bash', '/usr/lib/libc-2.41.so']);
 });
 
 test('an image adds and excludes files, but none that not everybody may read', async () => {

@@ -1,47 +1,12 @@
-// Tests proxy selection for registries, and a pull through a real local proxy.
+// Sends a registry's requests through a real local proxy.
 import { once } from 'node:events';
 import { createServer, request, type Server } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import { type AddressInfo, connect, type Socket } from 'node:net';
 import { createSecureContext } from 'node:tls';
 import { afterEach, describe, expect, it } from 'vitest';
-import { prepareRequest } from '../../../src/image/oci/connection.ts';
-import { proxyFor } from '../../../src/image/oci/proxy.ts';
 import { readResponseBody, sendRegistryRequest } from '../../../src/image/oci/registry-http.ts';
 import { serverCertificate, serverKey } from '../../boot/http/certificates.ts';
-
-describe('the proxy for an address', () => {
-  const env = { HTTPS_PROXY: 'http://tls.lan:3128', http_proxy: 'plain.lan:8080' };
-  it.each([
-    ['https://r.org/v2/', {}, 'tls.lan:3128'],
-    ['http://r.org/v2/', {}, 'plain.lan:8080'],
-    ['https://localhost:5000/', {}, undefined],
-    ['https://127.0.0.2/', {}, undefined],
-    ['https://[::1]:5000/', {}, undefined],
-    ['https://r.org/', { NO_PROXY: '*' }, undefined],
-    ['https://r.org/', { NO_PROXY: 'a.lan, R.org' }, undefined],
-    ['https://x.r.org/', { NO_PROXY: 'r.org' }, undefined],
-    ['https://xr.org/', { NO_PROXY: 'r.org' }, 'tls.lan:3128'],
-    ['https://x.r.org/', { no_proxy: '.r.org' }, undefined],
-    ['https://x.r.org/', { no_proxy: '*.r.org' }, undefined],
-    ['https://r.org/', { NO_PROXY: '.r.org' }, 'tls.lan:3128'],
-    ['https://r.org:5000/', { NO_PROXY: 'r.org:5000' }, undefined],
-    ['https://r.org/', { NO_PROXY: 'r.org:5000' }, 'tls.lan:3128'],
-    ['https://10.11.0.7:5000/', { NO_PROXY: '10.11.0.0/16' }, undefined],
-    ['https://10.12.0.7/', { NO_PROXY: '10.11.0.0/16,10.12.0.8,1.2.3.4/99' }, 'tls.lan:3128'],
-    ['https://10.12.0.7/', { NO_PROXY: '10.12.0.7' }, undefined],
-    ['https://[fd00::7]/', { NO_PROXY: 'fd00::/8' }, undefined],
-    ['https://[fd00::7]/', { NO_PROXY: '[fd00::7]:443' }, undefined],
-  ])('%s with %j is %s', (url, more, host) => {
-    expect(proxyFor(new URL(url), { ...env, ...more })?.host).toBe(host);
-  });
-
-  it('is none if unset, and refused if it is not HTTP', () => {
-    expect(proxyFor(new URL('https://r.org'), { HTTPS_PROXY: '', ALL_PROXY: 'http://x' })).toBeUndefined();
-    const secret = { HTTPS_PROXY: 'socks5://ann:secret@p.lan' };
-    expect(() => proxyFor(new URL('https://r.org'), secret)).toThrow(/^HTTPS_PROXY is not the URL of an HTTP proxy$/);
-  });
-});
 
 describe('a request through a proxy', () => {
   const servers: Server[] = [];
@@ -107,21 +72,41 @@ describe('a request through a proxy', () => {
     ]);
   });
 
-  it.each(['registry.invalid', 'registry.invalid:5000'])(
-    'with TLS names the host %s as without a proxy',
-    async (host) => {
-      const proxy = new URL(`http://${await proxyTo(await listening(createServer()), [])}`);
-      const begin = await prepareRequest(new URL(`https://${host}/`), proxy, {
-        method: 'GET',
-        headers: {},
-        timeout: 10_000,
-        signal: AbortSignal.timeout(10_000),
-      });
-      const request = begin().on('error', () => {});
-      expect(request.getHeader('host')).toBe(host);
-      request.destroy();
-    },
-  );
+  it.each([
+    ['127.0.0.1', {}],
+    ['localhost', {}],
+    // This is loopback too, but in a form for which farm makes no exception.
+    ['[::ffff:7f00:1]', { NO_PROXY: 'a.lan, ::ffff:7f00:1' }],
+    ['[::ffff:7f00:1]', { no_proxy: '*' }],
+    ['[::ffff:7f00:1]', { http_proxy: '' }],
+  ])('is direct for %s with %j', async (host, exceptions) => {
+    const asked: string[] = [];
+    const port = await listening(createServer((_request, response) => response.end()));
+    const env = { http_proxy: await proxyTo(port, asked) };
+    expect((await ask(`http://${host}:${port}/`, { ...env, ...exceptions })).statusCode).toBe(200);
+    expect(asked).toEqual([]);
+    await ask(`http://[::ffff:7f00:1]:${port}/`, env);
+    expect(asked).toHaveLength(1);
+  });
+
+  it('is refused if the proxy is not for HTTP, without its password', async () => {
+    await expect(ask('https://127.0.0.1/', { HTTPS_PROXY: 'socks5://ann:secret@127.0.0.1' })).rejects.toThrow(
+      /^HTTPS_PROXY is not the URL of an HTTP proxy$/,
+    );
+  });
+
+  it('can be aborted while the proxy is silent', async () => {
+    const stop = new AbortController();
+    const proxy = createServer().on('connect', (_request, socket: Socket) => {
+      sockets.push(socket);
+      stop.abort(new Error('stopped'));
+    });
+    const env = { HTTPS_PROXY: `127.0.0.1:${await listening(proxy)}` };
+    const url = new URL('https://registry.invalid/');
+    await expect(sendRegistryRequest({ url, method: 'GET', headers: {}, env, signal: stop.signal })).rejects.toThrow(
+      'stopped',
+    );
+  });
 
   it.each([
     ['http', 407, 'registry.proxy', 'requires a valid user and password'],
