@@ -15,7 +15,7 @@ export const doctor: DoctorCheck = ({ farm, status: { problems = [] } }) => {
     return `${name} is ${schedule !== undefined && openingAt(schedule, now) !== undefined ? 'open' : 'closed'}`;
   });
   const time = wallTime(now, timeZone);
-  const message = `it is ${dayNames[time.getUTCDay()]} ${formatWallTime(time)} in ${timeZone}: profile ${states.join(', ')}`;
+  const message = `it is ${dayNames[time.dayOfWeek % 7]} ${formatWallTime(time)} in ${timeZone}: profile ${states.join(', ')}`;
   return [
     { check: hoursCheck, state: 'ok', message },
     ...problems.filter(({ check }) => check === hoursCheck).map(problemFinding),

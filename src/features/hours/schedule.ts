@@ -2,10 +2,10 @@
 //
 // Everything is compared in wall-clock time, so daylight saving time needs no rule of its own. An opening at a time that
 // is skipped begins when the clock has passed it, and an hour that is repeated belongs to the same opening.
+import { isoDay } from '../../base/days.ts';
 
 export const dayNames = ['Sun', 'Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat'] as const;
 const minutesPerDay = 24 * 60;
-const minuteMs = 60_000;
 
 /** Times are minutes after the midnight that begins `day`, so `to` exceeds a day if the range passes midnight. */
 export interface WeeklyRange {
@@ -76,9 +76,8 @@ function isYearly(day: string): boolean {
 
 function isDay(text: string): boolean {
   // A leap year has every day that recurs.
-  const date = isYearly(text) ? `2000-${text}` : text;
-  const time = Date.parse(`${date}T00:00Z`);
-  return /^\d{4}-\d\d-\d\d$/.test(date) && !Number.isNaN(time) && new Date(time).toISOString().startsWith(date);
+  const [, year = '2000', month, day] = /^(?:(\d{4})-)?(\d\d)-(\d\d)$/.exec(text) ?? [];
+  return isoDay(Number(year), Number(month), Number(day)) !== undefined;
 }
 
 function includesDay({ first, last }: Holiday, date: string): boolean {
@@ -87,22 +86,17 @@ function includesDay({ first, last }: Holiday, date: string): boolean {
   return first <= last ? first <= day && day <= last : first <= day || day <= last;
 }
 
-/** Making a format takes a hundred times as long as using it. */
-const formats = new Map<string, Intl.DateTimeFormat>();
-
-/** Returns the time on the wall in `timeZone`, as if it were UTC, cut to the minute. Throws `RangeError` for an unknown zone. */
-export function wallTime(instant: number, timeZone: string): Date {
-  const numeric = { year: 'numeric', month: 'numeric', day: 'numeric', hour: 'numeric', minute: 'numeric' } as const;
-  const format = formats.get(timeZone) ?? new Intl.DateTimeFormat('en-US', { ...numeric, hourCycle: 'h23', timeZone });
-  formats.set(timeZone, format);
-  const parts = format.formatToParts(instant);
-  const part = (name: keyof typeof numeric): number => Number(parts.find(({ type }) => type === name)?.value);
-  return new Date(Date.UTC(part('year'), part('month') - 1, part('day'), part('hour'), part('minute')));
+/** Returns the time on the wall in `timeZone`, cut to the minute. Throws `RangeError` for an unknown zone. */
+export function wallTime(instant: number, timeZone: string): Temporal.PlainDateTime {
+  return Temporal.Instant.fromEpochMilliseconds(Math.floor(instant))
+    .toZonedDateTimeISO(timeZone)
+    .toPlainDateTime()
+    .round({ smallestUnit: 'minute', roundingMode: 'floor' });
 }
 
-/** Formats a result of `wallTime` as `2027-01-05 07:30`. */
-export function formatWallTime(time: Date): string {
-  return time.toISOString().slice(0, 'YYYY-MM-DD hh:mm'.length).replace('T', ' ');
+/** Formats a time as `2027-01-05 07:30`. */
+export function formatWallTime(time: Temporal.PlainDateTime): string {
+  return time.toString({ smallestUnit: 'minute' }).replace('T', ' ');
 }
 
 /**
@@ -111,14 +105,14 @@ export function formatWallTime(time: Date): string {
  */
 export function openingAt({ ranges, holidays, timeZone }: Schedule, instant: number): string | undefined {
   const now = wallTime(instant, timeZone);
-  const minute = now.getUTCHours() * 60 + now.getUTCMinutes();
-  const beginnings = ranges.flatMap(({ day, from, to }) => {
-    const sinceMidnight = minute + ((now.getUTCDay() - day + 7) % 7) * minutesPerDay;
-    if (sinceMidnight < from || sinceMidnight >= to) return [];
-    return formatWallTime(new Date(now.getTime() - (sinceMidnight - from) * minuteMs));
-  });
-  return beginnings
-    .filter((beginning) => !holidays.some((holiday) => includesDay(holiday, beginning.slice(0, 'YYYY-MM-DD'.length))))
+  const { hour, minute, dayOfWeek } = now;
+  return ranges
+    .flatMap(({ day, from, to }) => {
+      const sinceMidnight = ((dayOfWeek - day + 7) % 7) * minutesPerDay + hour * 60 + minute;
+      return sinceMidnight < from || sinceMidnight >= to ? [] : now.subtract({ minutes: sinceMidnight - from });
+    })
+    .filter((beginning) => !holidays.some((holiday) => includesDay(holiday, beginning.toPlainDate().toString())))
+    .map(formatWallTime)
     .sort()
     .at(-1);
 }

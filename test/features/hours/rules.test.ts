@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { hoursProblems } from '../../../src/features/hours/problems.ts';
 import { hasFailedToWake, type NodeMemory, nextStep, openingSoonMs } from '../../../src/features/hours/rules.ts';
-import { formatWallTime, openingAt, parseHours } from '../../../src/features/hours/schedule.ts';
+import { formatWallTime, openingAt, parseHours, wallTime } from '../../../src/features/hours/schedule.ts';
 import type { AgentSummary, NodeStatus } from '../../../src/nodes/machines/status-response.ts';
 
 const minuteMs = 60_000;
@@ -56,7 +56,7 @@ class Room {
     const situation = { now, opening, opensSoon, status, bootsFarm, alwaysOn, offAfterMs: 15 * minuteMs };
     const { memory, action } = nextStep(this.memory, situation);
     this.memory = memory;
-    if (action !== undefined) this.orders.push(`${formatWallTime(new Date(this.wall)).slice(8)} ${action}`);
+    if (action !== undefined) this.orders.push(`${formatWallTime(wallTime(this.wall, 'UTC')).slice(8)} ${action}`);
     if (action === 'off') this.stage = 'leaving';
     if (action === 'wake' && this.wakes) this.stage = 'up';
   }

@@ -1,5 +1,5 @@
 // Parses a column of dates as school systems and spreadsheets write them.
-import { dayMs } from '../../../config/users/account-status.ts';
+import { isoDay } from '../../../base/days.ts';
 
 export interface DateColumn {
   /** A day such as 2014-05-31 for each cell; undefined if it is empty or no date. */
@@ -11,8 +11,8 @@ export interface DateColumn {
 const timeOfDay = /[T ]\d\d?:\d\d.*$/;
 const yearFirst = /^(\d{4})(?:\D{1,2}(\d\d?)\D{1,2}(\d\d?)\D?|(\d\d)(\d\d))$/;
 const yearLast = /^(\d\d?)([./-]) ?(\d\d?)[./-] ?(\d{4}|\d\d)\.?$/;
-/** Spreadsheets count days from 1899-12-30. */
-const serialDayOfEpoch = 25_569;
+/** The day from which spreadsheets count. */
+const serialDayZero = '1899-12-30';
 const monthLanguages = ['en', 'de', 'fr', 'es', 'nl', 'it', 'pt'];
 
 /** `thisYear` decides the century of two-digit years. */
@@ -25,9 +25,7 @@ export function readDates(cells: readonly (string | undefined)[], thisYear: numb
   const days = texts.map((text) => {
     const [year = 0, month = 0, day = 0] = dateParts(text, isMonthFirst && !isDayFirst) ?? [];
     const century = year >= 100 ? 0 : year <= (thisYear % 100) + 15 ? 2000 : 1900;
-    const date = new Date(Date.UTC(century + year, month - 1, day));
-    const isReal = date.getUTCMonth() === month - 1 && date.getUTCDate() === day;
-    return isReal ? date.toISOString().slice(0, 10) : undefined;
+    return isoDay(century + year, month, day);
   });
   return { days, ambiguous: isDayFirst || isMonthFirst ? undefined : unordered[0] };
 }
@@ -41,8 +39,8 @@ function dateParts(text: string, isMonthFirst: boolean): readonly number[] | und
   if (year !== undefined)
     return (isMonthFirst && separator !== '.' ? [year, first, second] : [year, second, first]).map(Number);
   if (/^\d{5}$/.test(text)) {
-    const date = new Date((Number(text) - serialDayOfEpoch) * dayMs);
-    return [date.getUTCFullYear(), date.getUTCMonth() + 1, date.getUTCDate()];
+    const date = Temporal.PlainDate.from(serialDayZero).add({ days: Number(text) });
+    return [date.year, date.month, date.day];
   }
   const [day, namedYear, more] = text.match(/\d+/g) ?? [];
   const month = (text.toLowerCase().match(/\p{L}{3,}/gu) ?? []).map(monthNumber).findLast((number) => number > 0);
