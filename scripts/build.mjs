@@ -120,6 +120,8 @@ const cli = await build({
   splitting: true,
   banner: requireBanner,
   plugins: [separateZodMini],
+  // V8 checks a literal with the flag v even in code that never runs, which takes 25 ms for one of string-width.
+  supported: { 'regexp-set-notation': false },
   metafile: true,
 });
 writeFileSync(join(top, 'dist/cli/outlines.json'), JSON.stringify(outlines));

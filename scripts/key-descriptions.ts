@@ -8,7 +8,7 @@
 //   3. its row in the section of a map further out, as `ha` has the keys of `ha.servers.NAME`.
 //   4. the sentences that name it in the text of those sections.
 import { pageText, sections } from '../src/cli/help/manual.ts';
-import { blocksOf, linkTargets, withCitations } from '../src/cli/help/markdown.ts';
+import { blocksOf, linksOf, withCitations } from '../src/cli/help/markdown.ts';
 
 /** A row of a table of keys. Its cells are Markdown, and empty where the table lacks the column. */
 interface Row {
@@ -62,7 +62,7 @@ export class ReferencePage {
     const outer = [...scope.own, ...scope.outer].filter((section) => !this.topLevel.own.includes(section));
     if (found === undefined) return { markdown: undefined, inner: { own: this.#sectionsOf(key), outer } };
     const { type, description, section, isRow } = found;
-    const links = isRow ? linkTargets(`${type} ${description}`) : [];
+    const links = isRow ? linksOf(`${type} ${description}`).map(({ href }) => href) : [];
     const linked = this.#sections.filter(({ anchor }) => links.includes(`#${anchor}`));
     const row = isRow ? { description, section, isOwn: true } : scope.row && { ...scope.row, isOwn: false };
     const own = [...this.#sectionsOf(key), ...linked];
@@ -109,12 +109,12 @@ function contentOf(section: string): Pick<KeySection, 'rows' | 'paragraphs'> {
   const rows = new Map<string, Row>();
   const paragraphs: string[] = [];
   for (const block of blocksOf(section).slice(1)) {
-    if (block.kind === 'heading') break;
-    if (block.kind === 'paragraph') paragraphs.push(block.text);
-    if (block.kind !== 'table' || block.columns[0] !== 'key') continue;
+    if (block.type === 'heading') break;
+    if (block.type === 'paragraph') paragraphs.push(block.text);
+    if (block.type !== 'table' || block.header[0]?.text !== 'key') continue;
     for (const cells of block.rows) {
-      const cell = (column: string): string => cells[block.columns.indexOf(column)] ?? '';
-      const row = { type: cell('type'), default: cell('default'), description: cells.at(-1) ?? '' };
+      const cell = (column: string): string => cells[block.header.findIndex(({ text }) => text === column)]?.text ?? '';
+      const row = { type: cell('type'), default: cell('default'), description: cells.at(-1)?.text ?? '' };
       for (const [, key = ''] of cell('key').matchAll(/`(\w+)`/g)) rows.set(key, row);
     }
   }

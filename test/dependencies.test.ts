@@ -10,11 +10,25 @@ const { dependencies, devDependencies } = JSON.parse(read('package.json'));
 
 test('the runtime dependencies are exactly these, with pinned versions', () => {
   const packageImport =
-    /(?:^(?:import|export|\})[^'\n]* from |^import |\bimport\()'(?!node:)((?:@[\w-]+\/)?\w[\w.-]*)/gm;
+    /(?:^(?:import|export|\})[^'\n]* from |^import |\b(?:import|require)\()'(?!node:)((?:@[\w-]+\/)?\w[\w.-]*)/gm;
   const imported = new Set(
     sources.flatMap((path) => [...read(path).matchAll(packageImport)].map(([, name = '']) => name)),
   );
-  expect([...imported].sort()).toEqual(['commander', 'diff', 'handlebars', 'koffi', 'pino', 'preact', 'yaml', 'zod']);
+  expect([...imported].sort()).toEqual([
+    '@rgrove/parse-xml',
+    'commander',
+    'csv-parse',
+    'csv-stringify',
+    'diff',
+    'handlebars',
+    'koffi',
+    'marked',
+    'pino',
+    'preact',
+    'string-width',
+    'yaml',
+    'zod',
+  ]);
   for (const name of imported) expect(devDependencies[name], name).toMatch(/^\d+\.\d+\.\d+$/);
 });
 

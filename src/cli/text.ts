@@ -4,18 +4,20 @@ import type { OverlayProblem } from '../overlays/farm-overlay.ts';
 
 /** Formats rows as aligned columns, two spaces apart. */
 export function table(rows: readonly (readonly string[])[]): string {
-  const widths = (rows[0] ?? []).map((_, column) =>
-    rows.reduce((widest, row) => Math.max(widest, row[column]?.length ?? 0), 0),
+  const shown = rows.map((row) => row.map(printableLines));
+  const widths = (shown[0] ?? []).map((_, column) =>
+    shown.reduce((widest, row) => Math.max(widest, widthOf(row[column] ?? '')), 0),
   );
-  return rows
-    .map((row) =>
-      row
-        .map((cell, column) => printableLines(cell).padEnd(widths[column] ?? 0))
-        .join('  ')
-        .trimEnd()
-        .concat('\n'),
-    )
-    .join('');
+  const padded = (cell: string, column: number): string =>
+    cell + ' '.repeat(Math.max(0, (widths[column] ?? 0) - widthOf(cell)));
+  return shown.map((row) => `${row.map(padded).join('  ').trimEnd()}\n`).join('');
+}
+
+/** Returns the columns that a text takes in a terminal. The library takes 40 ms to load, so ASCII does without it. */
+function widthOf(text: string): number {
+  if (!/\P{ASCII}/u.test(text)) return text.length;
+  const { default: stringWidth }: typeof import('string-width') = require('string-width');
+  return stringWidth(text);
 }
 
 const units = ['K', 'M', 'G', 'T'] as const;

@@ -16,12 +16,13 @@ const { metafile } = await build({
   metafile: true,
 });
 
-/** Returns all files that `entries` import, excluding dynamic imports. */
+/** Returns all files that `entries` import, excluding those that farm's code loads later, by `import()` or `require()`. */
 function loadedBy(entries: readonly string[]): readonly string[] {
   const found = new Set(entries);
   for (const file of found) {
     for (const { path, kind, external } of metafile.inputs[file]?.imports ?? [])
-      if (kind !== 'dynamic-import' && external !== true) found.add(path);
+      if ((kind === 'import-statement' || (kind === 'require-call' && !file.startsWith('src/'))) && external !== true)
+        found.add(path);
   }
   return [...found];
 }
@@ -40,6 +41,12 @@ it.each([
     'farm status, if the server answers,',
     ['commander', 'zod/mini'],
     ['src/cli/nodes/status.ts', 'src/features/sealed/status-text.ts'],
+  ],
+  ['farm node list', ['commander', 'diff', 'handlebars', 'source-map', 'yaml', 'zod'], ['src/cli/nodes/node.ts']],
+  [
+    'farm user list',
+    ['commander', 'diff', 'handlebars', 'source-map', 'yaml', 'zod'],
+    ['src/cli/users/user.ts', 'src/features/school/commands/import.ts'],
   ],
 ])('%s loads only %j', (_, packages, command) => {
   expect(packagesIn(loadedBy(['src/cli/main.ts', ...command]))).toEqual(packages);

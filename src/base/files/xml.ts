@@ -1,4 +1,5 @@
-// A minimal XML 1.0 parser for elements, attributes and text. Drops namespace prefixes and rejects a DOCTYPE. Pure.
+// Reads an XML document into elements that know their line, and drops namespace prefixes. Pure.
+import { parseXml, XmlElement, XmlError, XmlText } from '@rgrove/parse-xml';
 import type { FarmError } from '../errors.ts';
 
 export interface Element {
@@ -10,77 +11,32 @@ export interface Element {
   readonly text: string;
 }
 
-interface OpenElement extends Element {
-  readonly tag: string;
-  readonly children: Element[];
-  text: string;
-}
-
-const entities: ReadonlyMap<string, string> = new Map(
-  Object.entries({ lt: '<', gt: '>', amp: '&', quot: '"', apos: "'" }),
-);
-
-const tokenPattern =
-  /<!--[\s\S]*?-->|<\?[\s\S]*?\?>|<!\[CDATA\[(?<data>[\s\S]*?)\]\]>|<\/(?<closed>[\w:.-]+)\s*>|<(?<tag>[\w:.-]+)(?<attributes>(?:\s+[\w:.-]+\s*=\s*(?:"[^"<]*"|'[^'<]*'))*)\s*(?<empty>\/)?>|(?<text>[^<]+)/gy;
-
-const noAttributes: ReadonlyMap<string, string> = new Map();
-
-/** Returns the root element, or throws the error that `errorAt` makes. `why` may quote the document. */
+/** Returns the root element, or throws the error that `errorAt` makes. `why` may name an element, but has no value. */
 export function readXml(document: string, errorAt: (line: number, why: string) => FarmError): Element {
-  const source = document.replace(/^\ufeff/, '').replace(/\r\n?/g, '\n');
+  const source = document.replace(/\r\n?/g, '\n');
   let line = 1;
-  let at = 0;
-  const syntaxError = (why: string): FarmError => errorAt(line, why);
-  const top: OpenElement = { tag: '', name: '', line, attributes: noAttributes, children: [], text: '' };
-  const open: OpenElement[] = [];
-  for (const match of source.matchAll(tokenPattern)) {
-    const { data, closed, tag, attributes = '', empty, text = '' } = match.groups ?? {};
-    const current = open.at(-1) ?? top;
-    current.text += data ?? decoded(text, syntaxError);
-    if (tag !== undefined) {
-      const element: OpenElement = {
-        tag,
-        name: tag.replace(/^.*:/, ''),
-        line,
-        attributes: attributesOf(attributes, syntaxError),
-        children: [],
-        text: '',
-      };
-      current.children.push(element);
-      if (empty === undefined) open.push(element);
-    }
-    if (closed !== undefined && open.pop()?.tag !== closed)
-      throw syntaxError(
-        `</${closed}> closes ${current === top ? 'nothing' : `<${current.tag}> of line ${current.line}`}`,
-      );
-    line += match[0].split('\n').length - 1;
-    at += match[0].length;
+  let lineEnd = source.indexOf('\n');
+  const convert = ({ name, start, attributes, children }: XmlElement): Element => {
+    // Elements come in the order of their beginnings.
+    for (; lineEnd >= 0 && lineEnd < start; line += 1) lineEnd = source.indexOf('\n', lineEnd + 1);
+    return {
+      name: name.replace(/^.*:/, ''),
+      line,
+      attributes: new Map(Object.entries(attributes)),
+      children: children.filter((child) => child instanceof XmlElement).map(convert),
+      text: children.map((child) => (child instanceof XmlText ? child.text : '')).join(''),
+    };
+  };
+  try {
+    const { root } = parseXml(source, { includeOffsets: true });
+    if (root === null) throw errorAt(1, 'there is no element');
+    return convert(root);
+  } catch (error) {
+    // The library recurses, and so overflows the stack.
+    if (error instanceof RangeError) throw errorAt(1, 'the elements are nested too deeply');
+    if (!(error instanceof XmlError)) throw error;
+    // The rest of the message quotes the document.
+    const [why = ''] = error.message.split(/: | \(line /);
+    throw errorAt(error.line, why);
   }
-  if (at < source.length) throw syntaxError(`${JSON.stringify(source.slice(at, at + 20))} is not a tag`);
-  const unclosed = open.at(-1);
-  if (unclosed !== undefined) throw syntaxError(`<${unclosed.tag}> of line ${unclosed.line} is not closed`);
-  const [root, second] = top.children;
-  if (root === undefined || second !== undefined || top.text.trim() !== '')
-    throw syntaxError('expected one element around all others');
-  return root;
-}
-
-function attributesOf(text: string, syntaxError: (why: string) => FarmError): ReadonlyMap<string, string> {
-  if (text === '') return noAttributes;
-  return new Map(
-    [...text.matchAll(/([\w:.-]+)\s*=\s*(["'])(.*?)\2/gs)].map(([, name = '', , value = '']) => [
-      name,
-      decoded(value, syntaxError),
-    ]),
-  );
-}
-
-function decoded(text: string, syntaxError: (why: string) => FarmError): string {
-  if (/[\0\ufffd]/.test(text)) throw syntaxError('this is not UTF-8 text');
-  return text.replace(/&(?:(#?\w+);)?/g, (whole, name: string | undefined) => {
-    const code = /^#(\d+|x[\da-f]+)$/i.test(name ?? '') ? Number(name?.replace('#', '0')) : 0;
-    const character = code > 0 && code <= 0x10ffff ? String.fromCodePoint(code) : entities.get(name ?? '');
-    if (character === undefined) throw syntaxError(`${whole} stands for no character; write & as &amp;`);
-    return character;
-  });
 }

@@ -1,7 +1,8 @@
 // Generates the man(7) pages of farm's file formats, section 5, from their reference pages in the manual.
+import type { MarkedToken, Tokens } from 'marked';
 import { escapeRoff, type ManPage } from './man-page.ts';
 import { pageText } from './manual.ts';
-import { type Block, blocksOf, withCitations } from './markdown.ts';
+import { blocksOf, withCitations } from './markdown.ts';
 
 const formats = [
   { name: 'farm.yaml', page: 'reference/farm.yaml', summary: 'configuration of a farm of diskless machines' },
@@ -28,22 +29,28 @@ export function formatPages(manual: string, version: string): readonly ManPage[]
   });
 }
 
-function blockLines(block: Block, page: string): readonly string[] {
-  switch (block.kind) {
+function blockLines(block: MarkedToken, page: string): readonly string[] {
+  switch (block.type) {
     case 'heading':
-      if (block.level === 1) return ['.SH DESCRIPTION'];
-      if (block.level > 2) return [`.SS ${escapeRoff(block.text)}`];
+      if (block.depth === 1) return ['.SH DESCRIPTION'];
+      if (block.depth > 2) return [`.SS ${escapeRoff(block.text)}`];
       // Sections are in capitals by custom, but a key such as nodes.NAME must keep its case.
       return [`.SH ${escapeRoff(block.text.includes('.') ? block.text : block.text.toUpperCase())}`];
     case 'paragraph':
       return ['.PP', roffText(block.text, page)];
     case 'code':
-      return ['.PP', '.RS 4', '.EX', ...block.lines.map(codeLine), '.EE', '.RE'];
+      return ['.PP', '.RS 4', '.EX', ...block.text.split('\n').map(codeLine), '.EE', '.RE'];
     case 'list':
-      return block.items.flatMap((item) => ['.IP \\(bu 2', roffText(item, page)]);
+      return block.items.flatMap((item) => ['.IP \\(bu 2', roffText(item.text, page)]);
     case 'table':
-      return block.rows.flatMap((row) => rowLines(block.columns, row, page));
+      return block.rows.flatMap((row) => rowLines(textsOf(block.header), textsOf(row), page));
+    default:
+      throw new Error(`${page} has Markdown that a man page cannot show: ${block.type}`);
   }
+}
+
+function textsOf(cells: readonly Tokens.TableCell[]): readonly string[] {
+  return cells.map(({ text }) => text);
 }
 
 /** A terminal is too narrow for the tables, so a row becomes a paragraph under its first cell, as in man's options. */

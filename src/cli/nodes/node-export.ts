@@ -10,7 +10,6 @@ import { nodesAsWritten } from '../../config/edit/nodes-text.ts';
 import { type Farm, macsOf, type Node } from '../../config/farm.ts';
 import { clientIdText } from '../../config/identifiers.ts';
 import { csvColumns } from '../../nodes/import/columns.ts';
-import { csvLine } from '../../nodes/import/csv-rows.ts';
 import { dnsmasqReservations, keaReservations } from '../../nodes/import/servers/export-reservations.ts';
 import { chosenOrAllNodes, type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
 import { farmDirectory } from '../options.ts';
@@ -34,7 +33,7 @@ export function nodeExport(): Command {
         .default('yaml'),
     )
     .option('--network <network>', 'export only the nodes of this network')
-    .action((sets: string[], { format, network, ...exclude }: ExportOptions, command: Command) => {
+    .action(async (sets: string[], { format, network, ...exclude }: ExportOptions, command: Command) => {
       const directory = farmDirectory(command);
       const farm = loadFarm(directory);
       const nodes = onlyOfNetwork(chosenOrAllNodes(exclude, sets)(farm), farm, network);
@@ -42,9 +41,11 @@ export function nodeExport(): Command {
         const { text, warnings } = format === 'kea' ? keaReservations(nodes) : dnsmasqReservations(nodes);
         process.stdout.write(text);
         printWarnings(warnings);
-      } else if (format === 'csv')
-        process.stdout.write([csvLine(csvColumns), ...nodes.map((node) => csvLine(csvCells(node)))].join(''));
-      else {
+      } else if (format === 'csv') {
+        const csv = await import('csv-stringify/sync');
+        // Spreadsheets may take these for separators too.
+        process.stdout.write(csv.stringify([csvColumns, ...nodes.map(csvCells)], { quoted_match: /[;\t]/ }));
+      } else {
         const written = nodesAsWritten(editableText(readInput(join(directory, configFile)), directory));
         const data = { nodes: Object.fromEntries(nodes.map(({ name }) => [name, written[name]])) };
         report({ json: format === 'json' }, data, () => yamlText(data));

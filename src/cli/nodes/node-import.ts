@@ -13,7 +13,7 @@ import { refusalError, refusalLines, sortRefusals } from '../../config/edit/refu
 import type { Farm } from '../../config/farm.ts';
 import { foldNames } from '../../config/host-range.ts';
 import { chooseMachines } from '../../nodes/import/choice.ts';
-import { formatOf, type ImportFormat, importFormats, importNodes } from '../../nodes/import/formats.ts';
+import { type ImportFormat, importFormats } from '../../nodes/import/format-names.ts';
 import { withoutGateways } from '../../nodes/import/gateways.ts';
 import type { Imported } from '../../nodes/import/imported.ts';
 import { includesOf, noIncludes } from '../../nodes/import/includes.ts';
@@ -72,6 +72,7 @@ export function nodeImport(): Command {
         }: ImportOptions,
         command: Command,
       ) => {
+        const { formatOf, importNodes } = await import('../../nodes/import/formats.ts');
         const source = file === '-' ? 'standard input' : basename(file);
         const text = listText(readFileArgument(file), source);
         const read = format ?? formatOf(text);

@@ -86,12 +86,9 @@ function includesDay({ first, last }: Holiday, date: string): boolean {
   return first <= last ? first <= day && day <= last : first <= day || day <= last;
 }
 
-/** Returns the time on the wall in `timeZone`, cut to the minute. Throws `RangeError` for an unknown zone. */
+/** Returns the time on the wall in `timeZone`. Throws `RangeError` for an unknown zone. */
 export function wallTime(instant: number, timeZone: string): Temporal.PlainDateTime {
-  return Temporal.Instant.fromEpochMilliseconds(Math.floor(instant))
-    .toZonedDateTimeISO(timeZone)
-    .toPlainDateTime()
-    .round({ smallestUnit: 'minute', roundingMode: 'floor' });
+  return Temporal.Instant.fromEpochMilliseconds(Math.floor(instant)).toZonedDateTimeISO(timeZone).toPlainDateTime();
 }
 
 /** Formats a time as `2027-01-05 07:30`. */

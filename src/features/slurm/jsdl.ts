@@ -149,11 +149,11 @@ const definition = byChildren({
 
 /** Returns the arguments of sbatch for the text of `file`. Throws `jsdl.syntax`, `jsdl.invalid`. */
 export function sbatchArguments(text: string, file: string): readonly string[] {
-  const root = readXml(
-    text,
-    (line, why) =>
-      new FarmError('jsdl.syntax', `${file}:${line}: ${why}`, 'the file has to be XML in UTF-8, without a DOCTYPE'),
-  );
+  const syntaxError = (line: number, why: string): FarmError =>
+    new FarmError('jsdl.syntax', `${file}:${line}: ${why}`, 'the file has to be XML in UTF-8; write & as &amp;');
+  const damagedLine = text.split('\n').findIndex((line) => /[\0\ufffd]/.test(line)) + 1;
+  if (damagedLine > 0) throw syntaxError(damagedLine, 'this is not UTF-8 text');
+  const root = readXml(text, syntaxError);
   try {
     if (root.name !== 'JobDefinition')
       throw new ElementError(root, 'is not a job description, which starts with <JobDefinition>');

@@ -1,5 +1,5 @@
-// Splits the text of a table into rows and cells, and writes a row (RFC 4180).
-import { noBreakSpace } from '../../base/files/plain-spacing.ts';
+// Splits the text of a table into rows and cells (RFC 4180).
+import { CsvError, parse } from 'csv-parse/sync';
 import { invalid } from './imported.ts';
 
 export interface Row {
@@ -7,38 +7,36 @@ export interface Row {
   readonly cells: readonly string[];
 }
 
-const padding = `(?: |${noBreakSpace.source})*`;
-
-/** Parses CSV (RFC 4180 2). `index` is the number of preceding lines in the file. */
+/** Returns the rows, with their cells trimmed. `index` is the number of preceding lines in the file. */
 export function csvRows(
   body: string,
-  start: { readonly index: number; readonly separator: string },
+  { index, separator }: { readonly index: number; readonly separator: string },
   source: string,
 ): readonly Row[] {
-  const { separator } = start;
-  const cellPattern = new RegExp(
-    `(?:${padding}"((?:[^"]|"")*)"${padding}|([^"\\${separator}\\r\\n][^\\${separator}\\r\\n]*)?)(\\${separator}|\\r?\\n|$)`,
-    'y',
-  );
   const rows: Row[] = [];
-  let cells: string[] = [];
-  let line = start.index + 1;
-  let begin = line;
-  while (cellPattern.lastIndex < body.length) {
-    const [all, quoted, bare = '', end] = cellPattern.exec(body) ?? [];
-    if (all === undefined) throw invalid(`${source}:${line}`, 'a quote is not closed, or is inside a word');
-    cells.push(quoted?.replaceAll('""', '"') ?? bare);
-    line += all.split('\n').length - 1;
-    if (end === separator) continue;
-    rows.push({ line: begin, cells });
-    cells = [];
-    begin = line;
+  const bodyLines = body.split('\n');
+  let line = index + 1;
+  const quoteError = () => invalid(`${source}:${line}`, 'a quote is not closed, or is inside a word');
+  try {
+    parse(body, {
+      delimiter: separator,
+      record_delimiter: ['\r\n', '\n'],
+      trim: true,
+      relax_column_count: true,
+      // For `Robert "Bob" Smith`.
+      relax_quotes: true,
+      on_record(cells: string[], { lines }) {
+        // That option also lets a stray quote take all up to the next one, and then leaves it in the cell.
+        const isEscaped = () => bodyLines.slice(line - index - 1, lines).some((text) => text.includes('"""'));
+        if (cells.some((cell) => cell.startsWith('"')) && !isEscaped()) throw quoteError();
+        rows.push({ line, cells });
+        line = index + lines + 1;
+        return undefined;
+      },
+    });
+  } catch (error) {
+    // The library's message quotes the cell, which may be a password.
+    throw error instanceof CsvError ? quoteError() : error;
   }
-  if (cells.length > 0) rows.push({ line: begin, cells: [...cells, ''] });
   return rows;
-}
-
-/** Writes one row of a table that `importCsv` reads. */
-export function csvLine(cells: readonly string[]): string {
-  return `${cells.map((cell) => (/[",;\t\r\n]/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell)).join(',')}\n`;
 }

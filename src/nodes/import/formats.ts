@@ -5,6 +5,7 @@ import { hasHeading, importCsv } from './csv.ts';
 import { importDhcpd } from './dhcpd.ts';
 import { importDnsmasq, isHostsLine } from './dnsmasq.ts';
 import { importEthers, isEthersHeading, isEthersLine } from './ethers.ts';
+import type { ImportFormat } from './format-names.ts';
 import { type Imported, type IsFarmAddress, invalid } from './imported.ts';
 import { noIncludes, type ReadIncluded } from './includes.ts';
 import { importKea } from './kea.ts';
@@ -30,22 +31,7 @@ const readers = {
   windows: importWindows,
   openwrt: importOpenwrt,
   pfsense: importPfsense,
-} as const;
-export type ImportFormat = keyof typeof readers;
-export const importFormats = [
-  'csv',
-  'yaml',
-  'json',
-  'dhcpd',
-  'dnsmasq',
-  'warewulf',
-  'ethers',
-  'kea',
-  'xcat',
-  'windows',
-  'openwrt',
-  'pfsense',
-] as const satisfies readonly ImportFormat[];
+} as const satisfies Record<ImportFormat, unknown>;
 
 /**
  * Parses a list. `source` names it in messages; `fits` chooses among a machine's addresses. Throws `import.invalid`.

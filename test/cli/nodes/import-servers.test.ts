@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { failureText } from '../../../src/cli/failure-text.ts';
-import { importFormats } from '../../../src/nodes/import/formats.ts';
+import { importFormats } from '../../../src/nodes/import/format-names.ts';
 import { importFarm } from './import-farm.ts';
 
 const lab = importFarm();

@@ -66,12 +66,14 @@ describe('a job description', () => {
       job(program, '<TotalCPUCount><LowerBoundedRange exclusiveBound="true">x</LowerBoundedRange></TotalCPUCount>'),
       'expected a number',
     ],
-    [job('<Executable>a & b</Executable>'), 'job.xml:3: & stands for no character'],
-    [job('<Executable>'), 'job.xml:3: </posix:POSIXApplication> closes <Executable> of line 3'],
-    ['<!DOCTYPE a [<!ENTITY b "c">]><a/>', 'job.xml:1: "<!DOCTYPE a [<!ENTIT" is not a tag'],
-    ['<JobDefinition>', '<JobDefinition> of line 1 is not closed'],
+    [job('<Executable>a & b</Executable>'), 'job.xml:3: Unterminated reference'],
+    [job('<Environment name="KEY">top&secret;</Environment>'), /^job\.xml:3: Named entity isn't defined$/],
+    [job('<Executable>'), /^job\.xml:3: Missing end tag for element Executable$/],
+    [job('<Executable>\ufffd</Executable>'), 'job.xml:3: this is not UTF-8 text'],
+    ['<!DOCTYPE a [<!ENTITY b "c">]><a>&b;</a>', "job.xml:1: Named entity isn't defined"],
+    ['<a>'.repeat(100_000), 'nested too deeply'],
     ['<html/>', '<html> is not a job description'],
-    ['', 'expected one element'],
+    ['', 'job.xml:1: Root element is missing'],
   ])('is rejected with the expected error, case %#', (text, error) => {
     expect(() => sbatchArguments(text, 'job.xml')).toThrow(error);
   });

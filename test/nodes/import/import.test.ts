@@ -2,7 +2,8 @@
 import { describe, expect, it } from 'vitest';
 import { errorMessage } from '../../../src/base/errors.ts';
 import { refusalLines } from '../../../src/config/edit/refusal.ts';
-import { formatOf, type ImportFormat, importNodes } from '../../../src/nodes/import/formats.ts';
+import type { ImportFormat } from '../../../src/nodes/import/format-names.ts';
+import { formatOf, importNodes } from '../../../src/nodes/import/formats.ts';
 import type { Imported } from '../../../src/nodes/import/imported.ts';
 import { listText } from '../../../src/nodes/import/list-text.ts';
 
@@ -177,6 +178,7 @@ describe('a table', () => {
     ['mac\n52:54:00:00:00:01,x', /list:2: 52:54:00:00:00:01: the row has 2 values for 1 columns/],
     ['mac,ip\n52:54:00:00:00:01,10.0.0.300', /list:2: 52:54:00:00:00:01: 10\.0\.0\.300 is not an IPv4/],
     ['mac,id\n"52:54:00:00:00:01,1', /list:2: a quote is not closed/],
+    ['mac,name\n525400000001,"pc1\n525400000002,"pc2"\n', /list:2: a quote is not closed/],
     ['', /it is empty/],
   ])('%j is rejected with its location', (text, message) => {
     expect(importErrors(text, 'csv')).toMatch(message);

@@ -16,8 +16,8 @@ import type { UsersPlan } from '../import/plan-users.ts';
 import { type Answers, newPerson, type Question, UnsureError } from '../import/questions.ts';
 import { type ImportSettings, UserImport } from '../import/user-import.ts';
 import { parseChosenColumns } from '../lists/columns.ts';
-import type { UserList } from '../lists/people.ts';
-import { type ListFile, readUserList, type UserListFormat, userListFormats } from '../lists/read-list.ts';
+import { type UserList, type UserListFormat, userListFormats } from '../lists/people.ts';
+import type { ListFile } from '../lists/read-list.ts';
 import { printYear } from './plan-output.ts';
 import { today } from './today.ts';
 import { type WriteOptions, writeUsers } from './write-users.ts';
@@ -72,7 +72,7 @@ export function userImport(): Command {
 
 async function runImport(directory: string, file: string, options: ImportOptions): Promise<void> {
   const { dryRun = false, json = false, yes = false } = options;
-  const { people, notes, source } = readPeople(file, options);
+  const { people, notes, source } = await readPeople(file, options);
   // V8 lets the heap grow to four times what is in use before it collects garbage.
   if (people.length > largeListLength) setFlagsFromString('--heap-growing-percent=50');
   const canAsk = process.stdin.isTTY === true && file !== '-' && !json;
@@ -120,7 +120,8 @@ async function confirmRisks(
   );
 }
 
-function readPeople(file: string, options: ImportOptions): UserList & { readonly source: string } {
+async function readPeople(file: string, options: ImportOptions): Promise<UserList & { readonly source: string }> {
+  const { readUserList } = await import('../lists/read-list.ts');
   const { format, encoding, shadow, columns, groups } = options;
   const list = readListFile(file);
   const { people, notes } = readUserList(list, {

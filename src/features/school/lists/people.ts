@@ -28,6 +28,9 @@ export interface ClassNames {
   readonly longer: readonly string[];
 }
 
+export const userListFormats = ['csv', 'passwd', 'ldif'] as const;
+export type UserListFormat = (typeof userListFormats)[number];
+
 export interface UserList {
   readonly people: readonly Person[];
   /** Messages about skipped parts and guesses made. */

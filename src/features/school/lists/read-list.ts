@@ -6,10 +6,7 @@ import { type ClassListOptions, readClassList } from './class-list.ts';
 import { decodeList, letterNotes } from './encoding.ts';
 import { readLdif } from './ldif.ts';
 import { readPasswd } from './passwd-list.ts';
-import type { UserList } from './people.ts';
-
-export const userListFormats = ['csv', 'passwd', 'ldif'] as const;
-export type UserListFormat = (typeof userListFormats)[number];
+import { type UserList, type UserListFormat, userListFormats } from './people.ts';
 
 export interface ListFile {
   /** The file's name in messages. */

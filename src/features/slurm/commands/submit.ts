@@ -11,7 +11,6 @@ import { shellWord } from '../../../base/shell.ts';
 import { farmDirectory } from '../../../cli/options.ts';
 import { loadFarm } from '../../../config/config.ts';
 import type { Extension } from '../../../feature.ts';
-import { sbatchArguments } from '../jsdl.ts';
 import { batchPaths } from '../paths.ts';
 import { requireBatch } from '../settings.ts';
 
@@ -23,6 +22,7 @@ function jobSubmit(): Command {
     .argument('<file>', 'job description (XML)')
     .option('--dry-run', 'print the sbatch command without running it')
     .action(async (file: string, { dryRun }: { readonly dryRun?: boolean }, command: Command) => {
+      const { sbatchArguments } = await import('../jsdl.ts');
       const args = sbatchArguments(read(file), file);
       if (dryRun === true) return console.log(printable(['sbatch', ...args].map(shellWord).join(' ')));
       const directory = farmDirectory(command);

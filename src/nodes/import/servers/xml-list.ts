@@ -10,8 +10,11 @@ const maxTags = 2_000_000;
 export function readXmlList(text: string, source: string): Element {
   if (text.split('<', maxTags + 1).length > maxTags)
     throw invalid(source, `it has more than ${maxTags} tags: export only the DHCP settings, or only one scope`);
-  // The reader refuses U+FFFD, which stands for a control character in any of the other settings.
-  return readXml(`<list>${text.replaceAll('\ufffd', '?')}</list>`, (line) =>
+  // XML allows neither a declaration inside an element, nor the control characters that any other setting may have.
+  const content = text
+    .replace(/<\?xml(?=\s)/g, '<?declaration')
+    .replace(/[\f\v]|&#(?:0*(?:[1-8]|1[124-9]|2\d|3[01]|0)|x0*(?:[0-8bcef]|1[\da-f]));/gi, '\ufffd');
+  return readXml(`<list>${content}</list>`, (line) =>
     invalid(`${source}:${line}`, 'the XML is damaged or cut off here'),
   );
 }
