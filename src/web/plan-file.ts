@@ -1,9 +1,11 @@
 // Caches room.txt until it or the farm changes, and saves positions set in the web UI.
-import { isUtf8 } from 'node:buffer';
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage, FarmError } from '../base/errors.ts';
+import { byteLines, isUtf8Line, unicodeText } from '../base/files/encodings.ts';
+import { printable } from '../base/printable.ts';
 import { SerialQueue } from '../base/serial-queue.ts';
+import { shellWord } from '../base/shell.ts';
 import { runInWorker } from '../host/workers/run-in-worker.ts';
 import type { FollowedFarm, Published } from '../overlays/live.ts';
 import { type Plan, planName, readPlan, withPlaces } from './plan.ts';
@@ -33,10 +35,16 @@ export class PlanFile {
       }
       return this.last.plan;
     } catch (error) {
+      const hint = error instanceof FarmError ? error.hint : undefined;
       return {
         places: new Map(),
         troubles: [
-          { check: 'plan', state: 'warn', says: errorMessage(error), remedy: `correct ${this.path}, or remove it` },
+          {
+            check: 'plan',
+            state: 'warn',
+            says: errorMessage(error),
+            remedy: hint ?? `correct ${this.path}, or remove it`,
+          },
         ],
       };
     }
@@ -64,9 +72,19 @@ export class PlanFile {
         `${planName} is not a file of at most ${maxBytes} bytes`,
         `remove ${this.path}`,
       );
-    // Editors save as UTF-16, UTF-8 or Windows-1252.
     const bytes = readFileSync(this.path);
-    if (bytes[0] === 0xff && bytes[1] === 0xfe) return bytes.toString('utf16le');
-    return isUtf8(bytes) ? bytes.toString() : new TextDecoder('windows-1252').decode(bytes);
+    const text = unicodeText(bytes);
+    if (text !== undefined) return text;
+    const lines = byteLines(bytes);
+    const index = lines.findIndex((line) => !isUtf8Line(line));
+    const shown = printable(lines[index] ?? '')
+      .replace(/\P{ASCII}/gu, '?')
+      .slice(0, 100);
+    const [path, copy] = [this.path, `${this.path}.new`].map(shellWord);
+    throw new FarmError(
+      'plan.unreadable',
+      `${planName} is not Unicode, so its encoding is ambiguous; line ${index + 1} is: ${shown}`,
+      `save it as UTF-8, or convert it from its encoding: iconv -f windows-1252 -t utf-8 ${path} > ${copy} && mv ${copy} ${path}`,
+    );
   }
 }

@@ -1,4 +1,5 @@
 // Tests parsing, editing and saving room.txt, and the placement of unlisted machines.
+import { execSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -77,10 +78,19 @@ function planFile(): { readonly file: PlanFile; readonly path: string } {
 test.each([
   ['utf8', '\uFEFF# Tür\r\nn1 n2\r\n'],
   ['utf16le', '\uFEFF# Tür\r\nn1 n2\r\n'],
-  ['latin1', '# Tür\rn1 n2\r'],
+  ['utf8', '# Tür\rn1 n2\r'],
 ] as const)('the file may be saved as %s', (encoding, text) => {
   const { file, path } = planFile();
   writeFileSync(path, text, encoding);
+  expect(file.read()).toEqual({ places: places({ n1: at(0, 0), n2: at(1, 0) }), troubles: [] });
+});
+
+test('a file that is not Unicode is reported, with a command that converts it', () => {
+  const { file, path } = planFile();
+  writeFileSync(path, 'n1 n2\n# Tür\n', 'latin1');
+  const [{ says = '', remedy = '' } = {}] = file.read().troubles;
+  expect(says).toBe('room.txt is not Unicode, so its encoding is ambiguous; line 2 is: # T?r');
+  execSync(remedy.slice(remedy.indexOf('iconv')));
   expect(file.read()).toEqual({ places: places({ n1: at(0, 0), n2: at(1, 0) }), troubles: [] });
 });
 

@@ -19,6 +19,7 @@ import type { Imported } from '../../nodes/import/imported.ts';
 import { includesOf, noIncludes } from '../../nodes/import/includes.ts';
 import { listText, printable } from '../../nodes/import/list-text.ts';
 import { dryRunOption } from '../dry-run.ts';
+import { commandWithEncoding, encodingOption } from '../encoding-option.ts';
 import { warnOfMovedNodes } from '../id-warnings.ts';
 import { collectRepeated, farmDirectory } from '../options.ts';
 import { printAdded } from './added-nodes.ts';
@@ -28,6 +29,7 @@ import { warnOfOldNames } from './old-names.ts';
 
 interface ImportOptions {
   readonly format?: ImportFormat;
+  readonly encoding?: string;
   readonly profile?: string;
   readonly network?: string;
   readonly keepAddresses: boolean;
@@ -43,6 +45,7 @@ export function nodeImport(): Command {
     .description('add or update nodes from CSV, YAML, JSON, a DHCP server, a router, Warewulf, xCAT or FOG')
     .argument('<file>', 'file to import, or - for standard input')
     .addOption(new Option('--format <format>', 'input format (default: autodetect)').choices(importFormats))
+    .option(...encodingOption)
     .option('--profile <profile>', 'profile for nodes that specify none')
     .option('--network <network>', 'network to allocate missing addresses from')
     .option('--no-keep-addresses', 'ignore the addresses in the file and allocate new ones')
@@ -61,6 +64,7 @@ export function nodeImport(): Command {
         file: string,
         {
           format,
+          encoding,
           profile,
           network,
           keepAddresses,
@@ -74,7 +78,8 @@ export function nodeImport(): Command {
       ) => {
         const { formatOf, importNodes } = await import('../../nodes/import/formats.ts');
         const source = file === '-' ? 'standard input' : basename(file);
-        const text = listText(readFileArgument(file), source);
+        const decoding = { encoding, commandWith: commandWithEncoding };
+        const text = listText(readFileArgument(file), source, decoding);
         const read = format ?? formatOf(text);
         const directory = farmDirectory(command);
         let loaded: Farm | undefined;
@@ -84,7 +89,7 @@ export function nodeImport(): Command {
           return loaded;
         };
         const fits = (address: Ipv4): boolean => farm().networks.some(({ subnet }) => inNetwork(subnet, address));
-        const listed = importNodes(text, source, read, file === '-' ? noIncludes : includesOf(file), fits);
+        const listed = importNodes(text, source, read, file === '-' ? noIncludes : includesOf(file, decoding), fits);
         printRemarks(listed);
         if (listed.nodes.length + listed.refused.length === 0)
           throw new FarmError(

@@ -7,6 +7,7 @@ import { withPlainSpaces } from '../../base/files/plain-spacing.ts';
 import { readInput } from '../../base/files/read-input.ts';
 import { invalid, type MachineList } from './imported.ts';
 import { listText } from './list-text.ts';
+import type { Decoding } from './unknown-encoding.ts';
 
 /** A statement that includes other files. */
 export interface Include {
@@ -30,8 +31,8 @@ export const noIncludes: ReadIncluded = (list, { path, place }) => {
   list.ignored.push(`${place}: the included ${path}; import that too`);
 };
 
-/** Returns the reader for the includes of the list in `file`. */
-export function includesOf(file: string): ReadIncluded {
+/** Returns the reader for the includes of the list in `file`, which are decoded like it. */
+export function includesOf(file: string, decoding: Decoding): ReadIncluded {
   const open = new Set([resolve(file)]);
   const seen = new Set(open);
   let count = 0;
@@ -53,7 +54,7 @@ export function includesOf(file: string): ReadIncluded {
       if (once && seen.has(real)) return;
       if (open.has(real)) throw invalid(place, `${name} includes itself`);
       if (++count > maxFiles) throw invalid(place, `more than ${maxFiles} files are included`);
-      const text = withPlainSpaces(listText(readInput(name), name));
+      const text = withPlainSpaces(listText(readInput(name), name, decoding));
       open.add(real);
       seen.add(real);
       read(text, name);

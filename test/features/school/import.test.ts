@@ -11,7 +11,6 @@ useFarm();
 describe('farm user import', () => {
   const excel = Buffer.from(
     'Klasse 7a\r\n\r\nName;Vorname;Namenstag\r\nMüller;Anna;1.2.\r\n;;\r\nMüller;Arne;3.4.\r\nExample;Ann;\r\n',
-    'latin1',
   );
 
   it('creates logins from a class list, and prints only slips with valid passwords', async () => {
@@ -196,6 +195,7 @@ describe('farm user import', () => {
     await user(
       'import',
       file('class.csv', Buffer.from('name\n\x8aimon \x8eabka\nNia O\x92Dell\x80\x9f\n', 'latin1')),
+      '--encoding=windows-1252',
       '--no-password',
     );
     expect([account('szabka')?.fullName, logins().at(-1)]).toEqual([

@@ -1,5 +1,6 @@
 // Reads class lists in the forms that school systems and spreadsheets export.
 import { describe, expect, it } from 'vitest';
+import { errorMessage } from '../../../src/base/errors.ts';
 import { parseChosenColumns } from '../../../src/features/school/lists/columns.ts';
 import { type ListOptions, readUserList } from '../../../src/features/school/lists/read-list.ts';
 
@@ -127,25 +128,53 @@ describe('a class list', () => {
 });
 
 describe('a list that is not Unicode', () => {
+  function refusal(content: string, options?: Partial<ListOptions>): string {
+    try {
+      read(bytes(content), options);
+    } catch (error) {
+      expect(error).toMatchObject({ code: 'import.encoding' });
+      return errorMessage(error).replace(/ +/g, ' ');
+    }
+    throw new Error('the list was read');
+  }
+
   it.each([
-    ['windows-1252', 'name\nJo\xe3o Gu\xf0nason\nAda Yl\xe4j\xe4\xe4ski', ['João Guðnason', 'Ada Yläjääski']],
-    ['windows-1250, by its heading', 'Jm\xe9no;P\xf8\xedjmen\xed\nJi\xf8\xed;Mal\xfd', ['Jiří Malý']],
-    ['windows-1250, by its letters', 'name\nRafa\xb3 \xaf\xf3\xb3\xe6\nAda D\xb9b', ['Rafał Żółć', 'Ada Dąb']],
-    ['windows-1251', '\xd4\xc8\xce\n\xce\xf0\xeb\xee\xe2 \xdf\xed', ['Орлов Ян']],
-    ['Mac OS Roman', 'Nom;Pr\x8enom\nM\x9fller;Ren\x8e', ['René Müller']],
-    ['the code page of MS-DOS', 'name\nJ\x94rg M\x81ller', ['Jörg Müller']],
-  ])('is read as %s', (_, content, expected) => {
-    expect(people(bytes(content))).toEqual(expected);
+    ['windows-1252', 'name\nJo\xe3o Gu\xf0nason', 'João Guðnason', 'João Guðnason'],
+    ['windows-1250', 'Jm\xe9no;P\xf8\xedjmen\xed\nJi\xf8\xed;Mal\xfd', 'Jméno;Příjmení', 'Jiří Malý'],
+    ['windows-1251', '\xd4\xc8\xce\n\xce\xf0\xeb\xee\xe2 \xdf\xed', 'ФИО', 'Орлов Ян'],
+    ['macintosh', 'Nom;Pr\x8enom\rM\x9fller;Ren\x8e', 'Nom;Prénom', 'René Müller'],
+    ['cp850', 'name\nJ\x94rg M\x81ller', 'Jörg Müller', 'Jörg Müller'],
+    ['gb18030', '\xd0\xd5\xc3\xfb\n\xcd\xf5\xd0\xa1\xc3\xf7', '姓名', '王小明'],
+  ])('in %s is refused with that reading of a line, until the encoding is named', (encoding, content, line, name) => {
+    expect(refusal(content)).toMatch(new RegExp(`^ ${encoding} .* ${line}$`, 'm'));
+    expect(people(bytes(content), { encoding })).toEqual([name]);
   });
 
-  it('has a note about letters that differ between code pages', () => {
-    expect(notes(bytes('name\nJi\xf8\xed Bor'))).toContain('is read as windows-1252: Jiøí Bor; for other letters');
+  it.each<[string, string, string, Partial<ListOptions>?]>([
+    ['a column', 'name;password;class\nJ\xf6rg;top;5a', 'Jörg;...;5a'],
+    ['a column that farm does not know', 'name;PIN\nJ\xf6rg;top', 'Jörg;...'],
+    ['a chosen column', 'top,J\xf6rg', '...,Jörg', { columns: parseChosenColumns('password=1,full=2') }],
+    ['a list without a heading', 'J\xf6rg;Ash;top\xe4', 'Jörg;...'],
+    ['the only letter that is not ASCII', 'name;password\nAda;top\xe4\nJ\xf6rg;top', 'password\n line 3 reads'],
+    ['a row whose cells have slipped', 'class;name;password\nJ\xf6rg;top', 'it may have a password'],
+    ['a passwd file', 'jo:top:1001:100:J\xf6rg:/home/jo:/bin/sh', 'jo:...:...:...:Jörg:...:...'],
+    ['LDIF', 'dn: uid=jo\nuserPassword: top\xe4\ncn: J\xf6rg', 'cn: Jörg'],
+  ])('is shown without the password in %s', (_, content, shown, options) => {
+    expect(refusal(content, options)).toContain(shown);
+    expect(refusal(content, options)).not.toContain('top');
   });
 
-  it('is refused with the possible readings, until one is chosen', () => {
-    const list = bytes('name\n\xce\xea\xf1\xe0\xed\xe0 \xce\xf0\xeb\xee\xe2\xe0');
-    expect(() => read(list)).toThrow('--encoding windows-1251 reads Оксана Орлова');
-    expect(people(list, { encoding: 'cp1251' })).toEqual(['Оксана Орлова']);
-    expect(() => read(list, { encoding: 'russian' })).toThrow('unknown encoding');
+  it('is shown without control characters', () => {
+    expect(refusal('name\nJ\xf6rg \x1b[2J\x9b\x81')).not.toMatch(/[^\P{Cc}\n]/u);
+  });
+
+  it('is told apart from one that mixes encodings', () => {
+    expect(refusal('name\nJ\xc3\xb6rg\nRen\xe9')).toContain('line 3 is not UTF-8, although earlier lines are');
+  });
+
+  it('takes other names of an encoding, which does not apply to Unicode', () => {
+    expect(people(bytes('name\n\xdf\xed'), { encoding: 'cp1251' })).toEqual(['Ян']);
+    expect(people('name\nJörg', { encoding: 'cp1251' })).toEqual(['Jörg']);
+    expect(() => read('name\nAda', { encoding: 'russian' })).toThrow('unknown encoding');
   });
 });

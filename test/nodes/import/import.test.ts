@@ -280,8 +280,8 @@ describe('a spreadsheet table', () => {
     ['tags with commas', 'name,mac,tags\npc1,525400000001,"left, new"\n', [...pc1, ['left', 'new']], []],
     ['two columns of names', 'Node,Hostname,MAC\n7,pc1,525400000001\n', pc1, ['column Node']],
     [
-      'a name in Latin-1',
-      bytes('name,mac\nk\xfcche 1,525400000001\n'),
+      'a name with an umlaut',
+      Buffer.from('name,mac\nk\xfcche 1,525400000001\n'),
       ['kuche-1', pc1[1]],
       ['list:2: the name k\u00fcche 1, which is not a host name; the machine is called kuche-1'],
     ],
@@ -306,7 +306,7 @@ describe('a spreadsheet table', () => {
   });
 
   it('yields no terminal control characters', () => {
-    expect(importErrors(listText(bytes('name,mac\npc1,\x1b[2J\x9b2J\n'), 'list'))).not.toMatch(/[^\P{Cc}\n]/u);
+    expect(importErrors(listText(Buffer.from('name,mac\npc1,\x1b[2J\x9b2J\n'), 'list'))).not.toMatch(/[^\P{Cc}\n]/u);
   });
 });
 

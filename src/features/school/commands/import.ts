@@ -5,6 +5,7 @@ import { Command, Option } from 'commander';
 import { FarmError } from '../../../base/errors.ts';
 import { readFileArgument } from '../../../base/files/read-input.ts';
 import { dryRunOption } from '../../../cli/dry-run.ts';
+import { commandWithEncoding, encodingOption } from '../../../cli/encoding-option.ts';
 import { farmDirectory } from '../../../cli/options.ts';
 import { promptLine, promptYesNo } from '../../../cli/prompt.ts';
 import { mustChangeOption } from '../../../cli/users/password-choice.ts';
@@ -50,7 +51,7 @@ export function userImport(): Command {
     .description('import users from a CSV class list, passwd file or LDIF, and print password slips')
     .argument('<file>', 'file to import, or - for standard input')
     .addOption(new Option('--format <format>', 'input format (default: autodetect)').choices(userListFormats))
-    .option('--encoding <name>', 'encoding of a file that is not Unicode, e.g. windows-1250 (default: autodetect)')
+    .option(...encodingOption)
     .option('--columns <columns>', 'columns by heading or number, e.g. given=Fornavn,family=2 (default: autodetect)')
     .option('--class <name>', 'class of the pupils for whom the list names none')
     .addOption(repeatable('--match <line=login>', `say which user a line means, or "${newPerson}"`))
@@ -127,6 +128,7 @@ async function readPeople(file: string, options: ImportOptions): Promise<UserLis
   const { people, notes } = readUserList(list, {
     format,
     encoding,
+    commandWith: commandWithEncoding,
     className: options.class,
     today: today(),
     shadow: shadow === undefined ? undefined : readListFile(shadow),

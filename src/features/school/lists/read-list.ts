@@ -1,9 +1,11 @@
-// Detects the encoding and format of a user list and parses it.
+// Decodes a user list, detects its format, and parses it.
 
 import { FarmError } from '../../../base/errors.ts';
 import { listText } from '../../../nodes/import/list-text.ts';
+import type { Decoding } from '../../../nodes/import/unknown-encoding.ts';
+import type { Person } from '../../../users/person.ts';
+import { censorLine } from './censor.ts';
 import { type ClassListOptions, readClassList } from './class-list.ts';
-import { decodeList, letterNotes } from './encoding.ts';
 import { readLdif } from './ldif.ts';
 import { readPasswd } from './passwd-list.ts';
 import { type UserList, type UserListFormat, userListFormats } from './people.ts';
@@ -14,15 +16,18 @@ export interface ListFile {
   readonly bytes: Buffer;
 }
 
-export interface ListOptions extends ClassListOptions {
+export interface ListOptions extends ClassListOptions, Omit<Decoding, 'censor'> {
   readonly format?: UserListFormat | undefined;
-  readonly encoding?: string | undefined;
   readonly shadow?: ListFile | undefined;
 }
 
 /** Throws `import.empty`, `import.encoding`, `import.invalid`, or `usage` for an option of another format. */
 export function readUserList({ bytes, source }: ListFile, options: ListOptions): UserList {
-  const { text, guessed } = decodeList(bytes, source, options.encoding);
+  const text = listText(bytes, source, {
+    ...options,
+    censor: (line, top) =>
+      censorLine(line, top, options.format ?? formatOf([...top, line].join('\n')), options.columns ?? new Map()),
+  });
   const { format = formatOf(text), shadow, columns, className } = options;
   const requireFormat = (wanted: UserListFormat, option: string, value: unknown): void => {
     if (value === undefined || format === wanted) return;
@@ -34,16 +39,29 @@ export function readUserList({ bytes, source }: ListFile, options: ListOptions):
   requireFormat('csv', '--class', className);
   const { people, notes } =
     format === 'passwd'
-      ? readPasswd({ text, source }, shadow && { source: shadow.source, text: listText(shadow.bytes, shadow.source) })
+      ? readPasswd(
+          { text, source },
+          shadow && {
+            source: shadow.source,
+            text: listText(shadow.bytes, shadow.source, { ...options, censor: () => '' }),
+          },
+        )
       : format === 'ldif'
         ? readLdif(text, source)
         : readClassList(text, source, options);
-  if (people.length > 0) return { people, notes: [...letterNotes(people, source, guessed), ...notes] };
+  if (people.length > 0) return { people, notes: [...letterNotes(people), ...notes] };
   throw new FarmError(
     'import.empty',
     `no person was found in ${source}`,
     `it was read as ${format}; name another format with --format: ${userListFormats.join(', ')}`,
   );
+}
+
+/** Names the people whose letters another program has read with the wrong encoding, or could not write. */
+function letterNotes(people: readonly Person[]): readonly string[] {
+  return people
+    .filter(({ fullName = '' }) => /[\ufffd?]|[ÃÅ][\u00a1-\u00bf]/.test(fullName))
+    .map(({ place, fullName }) => `${place}: ${fullName} has damaged letters: export the list again, as UTF-8`);
 }
 
 function formatOf(text: string): UserListFormat {

@@ -10,6 +10,7 @@ export interface Table {
   readonly headings: readonly string[];
   readonly columns: ReadonlyMap<Column, number>;
   readonly rows: readonly Row[];
+  readonly separator: string;
   /** Says how a list without a heading is read. */
   readonly note?: string;
 }
@@ -62,7 +63,7 @@ function readBelow(heading: Heading, lines: readonly string[], source: string, c
     .filter(isFilled)
     // Concatenated files repeat the header row.
     .filter(({ cells }) => !cells.every((cell, index) => cell.trim() === (headings[index] ?? '')));
-  return { headings, columns: findColumns(headings, chosen), rows };
+  return { headings, columns: findColumns(headings, chosen), rows, separator: heading.separator };
 }
 
 /** A row that begins with a spreadsheet's error, such as #N/A, or with an id such as #1041 is no comment. */
@@ -83,6 +84,7 @@ function readHeaderless(lines: readonly string[], source: string, chosen: Chosen
     headings: [],
     columns,
     rows: rowsFrom(lines, start, source).filter(isFilled),
+    separator: start.separator,
     note: `${source} has no heading: each line is read as ${form}`,
   });
   const top = topLines(lines);
