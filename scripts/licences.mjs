@@ -20,7 +20,8 @@ function packageOf(file) {
   return /.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(file)?.[0] ?? '';
 }
 
-function notice(path) {
+/** Returns the notice of the package in `path`, such as node_modules/yaml. */
+export function notice(path) {
   const { name, version, license } = JSON.parse(readFileSync(join(top, path, 'package.json'), 'utf8'));
   const file = readdirSync(join(top, path)).find((each) => /^(?:licen[cs]e|copying)(?:\.|$)/i.test(each));
   if (file === undefined) throw new Error(`the bundled package ${name} has no licence file`);

@@ -4,10 +4,11 @@ import { existsSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path';
 import { buildManual } from './manual/build.mjs';
 import { readOptions } from './options.mjs';
-import { debianPackages, manualPackages, top } from './ready.mjs';
+import { debianPackages, manualPackages, npmPackages, top } from './ready.mjs';
 
 readOptions(import.meta.url, {});
 debianPackages(manualPackages);
+npmPackages();
 
 const site = join(top, 'manual');
 

@@ -1,6 +1,7 @@
 """mkdocs hook: decides which files the site has beside its pages."""
 import hashlib
 import re
+import subprocess
 from pathlib import Path
 
 from mkdocs.structure.files import File
@@ -10,7 +11,8 @@ here = Path(__file__).resolve().parent
 OWN_ASSETS = [here / 'manual.css', here.parents[1] / 'src/web/browser/icon.svg']
 # Source maps, the search's support for other languages, the theme's own icon, and the template of the sitemap.
 UNUSED_ASSETS = re.compile(r'assets/(.*\.map|javascripts/lunr/.*|images/favicon\.png)|sitemap\.xml')
-SEARCH_WORKER = re.compile(r'assets/javascripts/workers/search\..*\.js')
+SEARCH_WORKER = 'assets/javascripts/workers/search.*.js'
+ESBUILD = here.parents[1] / 'node_modules/.bin/esbuild'
 
 
 def on_config(config):
@@ -22,13 +24,18 @@ def on_config(config):
 def on_files(files, config):
     for file in [file for file in files if UNUSED_ASSETS.fullmatch(file.src_uri)]:
         files.remove(file)
-    [worker] = [file for file in files if SEARCH_WORKER.fullmatch(file.src_uri)]
-    worker.abs_src_path = str(here / 'search.js')
     for path in OWN_ASSETS:
         file = File(f'assets/{path.name}', config.docs_dir, config.site_dir, config.use_directory_urls)
         file.abs_src_path = str(path)
         files.append(file)
     return files
+
+
+def on_post_build(config):
+    """Replaces the theme's search by search.js, bundled with its library."""
+    [worker] = Path(config.site_dir).glob(SEARCH_WORKER)
+    options = ['--bundle', '--minify', '--log-level=warning', '--target=chrome111,firefox115,safari16.4']
+    worker.write_bytes(subprocess.check_output([ESBUILD, here / 'search.js', *options]))
 
 
 def on_post_page(output, page, config):

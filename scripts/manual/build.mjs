@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { top } from '../ready.mjs';
 
 /**
- * Needs `manualPackages`. Returns false if mkdocs has reported a mistake, such as a broken link.
+ * Needs `manualPackages` and the npm packages. Returns false if mkdocs has reported a mistake, such as a broken link.
  * @param {string} directory a new or empty directory, since mkdocs deletes what is in it
  */
 export function buildManual(directory) {

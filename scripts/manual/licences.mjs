@@ -1,7 +1,7 @@
-// The licence notice for the theme's files, of which the manual's site has copies.
+// The licence notice for the theme's files and the search's library, of which the manual's site has copies.
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { indented } from '../licences.mjs';
+import { indented, notice } from '../licences.mjs';
 
 const theme = 'mkdocs-material';
 
@@ -28,7 +28,9 @@ export function themeNotice() {
     `The manual's site contains styles, icons and scripts of Debian's ${theme} ${version}. The scripts contain:`,
     lines.join('\n'),
     "The theme's copyright file follows. The site has neither its Font Awesome icons nor its search, lunr.",
-    `${indented(readFileSync(`/usr/share/doc/${theme}/copyright`, 'utf8'))}\n`,
+    `${indented(readFileSync(`/usr/share/doc/${theme}/copyright`, 'utf8'))}`,
+    "The site's search contains this npm package:",
+    notice('node_modules/minisearch'),
   ].join('\n\n');
 }
 

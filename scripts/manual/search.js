@@ -1,13 +1,15 @@
-// The search of the manual's site. assets.py puts this worker in the place of the theme's.
+// The search of the manual's site. assets.py bundles this worker, and puts it in the place of the theme's.
 //
 // The theme's worker uses lunr, and the versions of Debian 12 and 13 have no common way to tune it. It ranks the
 // changelog above the guides, takes `batch: slurm` for its query language, and knows none of the words that people
 // bring from other tools. Both versions exchange the same messages with their worker, though: the page sends the
 // manual's sections once, and then each query.
 //
-// A section's score is that of BM25, in which a rare word counts more than a common one. Words in a heading count
+// MiniSearch scores a section by BM25, in which a rare word counts more than a common one. Words in a heading count
 // more, and so do words that follow each other as they do in the query, which finds the text of an error message.
 // A section that lacks some of the query's words is still found, but further down.
+import MiniSearch from 'minisearch';
+
 const messageTypes = { setup: 0, ready: 1, query: 2, result: 3 };
 
 /** Words of other tools and of everyday speech, and the manual's words for the same things. */
@@ -42,15 +44,10 @@ const pageWeights = [
   [/^reference\//, 0.7],
 ];
 
-// BM25's usual parameters, k1 and b.
-const saturation = 1.2;
-const lengthPenalty = 0.6;
-const headingWeight = 1.2;
-const pageTitleWeight = 0.6;
-const phraseWeight = 0.6;
+const fieldWeights = { title: 1.5, pageTitle: 0.7, text: 1 };
+/** What a section gains for each two words of the query that follow each other in it too. */
+const phraseWeight = 0.3;
 const synonymWeight = 0.9;
-/** For the longer words that begin with the query's last word, which may be unfinished. */
-const completionWeight = 0.3;
 /** Sections with less than this share of the best score are not listed. */
 const leastShare = 0.05;
 /** A word such as "farm" is in every section, and listing them all would make typing slow. */
@@ -59,7 +56,6 @@ const teaser = { before: 60, length: 300 };
 
 const wordPattern = /[\p{L}\p{N}]+/gu;
 const wordsOf = (text) => text.toLowerCase().match(wordPattern) ?? [];
-const sum = (numbers) => numbers.reduce((total, number) => total + number, 0);
 const escaped = (text) => text.replace(/[&<>]/g, (character) => `&#${character.codePointAt(0)};`);
 
 /** As Map.groupBy, which older phones lack. */
@@ -95,124 +91,92 @@ function sectionsOf(docs) {
   return [...pages].flatMap(([page, entries]) => {
     // Version 8 begins with one more entry, which repeats the text of the whole page.
     const own = isHtml ? entries : entries.slice(1);
-    const pageTitle = new Set(stemsOf(plainText(own[0].title, isHtml)));
+    const pageTitle = plainText(own[0].title, isHtml);
     const [, weight = 1] = pageWeights.find(([pattern]) => pattern.test(page)) ?? [];
     return own.map((entry, index) => {
       const title = plainText(entry.title, isHtml);
       const text = plainText(entry.text, isHtml);
-      const stems = stemsOf(`${title} ${text}`);
-      const counts = new Map();
-      for (const stem of stems) counts.set(stem, (counts.get(stem) ?? 0) + 1);
-      const location = index === 0 ? page : entry.location;
-      const heading = new Set(stemsOf(title));
-      const phrases = ` ${stems.join(' ')} `;
-      return { page, location, title, text, weight, heading, pageTitle, counts, phrases, length: stems.length };
+      const stems = ` ${stemsOf(`${title} ${text}`).join(' ')} `;
+      return { page, location: index === 0 ? page : entry.location, title, text, stems, weight, pageTitle };
     });
   });
 }
 
 class SectionIndex {
   #sections;
-  #meanLength;
-  /** The number of sections that have each stem. */
-  #frequencies = new Map();
+  #index = new MiniSearch({
+    idField: 'location',
+    fields: Object.keys(fieldWeights),
+    tokenize: stemsOf,
+    // A query is a list of stems already.
+    searchOptions: { tokenize: (term) => [term], boost: fieldWeights, bm25: { k: 1.2, b: 0.6, d: 0 } },
+  });
 
   constructor(docs) {
-    this.#sections = sectionsOf(docs);
-    this.#meanLength = sum(this.#sections.map(({ length }) => length)) / this.#sections.length;
-    for (const { counts } of this.#sections)
-      for (const stem of counts.keys()) this.#frequencies.set(stem, (this.#frequencies.get(stem) ?? 0) + 1);
+    this.#sections = new Map(sectionsOf(docs).map((section) => [section.location, section]));
+    this.#index.addAll([...this.#sections.values()]);
   }
 
   /** Returns a list of results for each page, as the theme wants them: the best first, and the page's top among them. */
   search(query) {
     const words = wordsOf(query);
-    const terms = this.#termsOf(words);
-    const scored = this.#sections.map((section) => ({ section, score: this.#score(section, terms, words) }));
-    scored.sort((a, b) => b.score - a.score);
-    const found = scored.slice(0, mostSections).filter(({ score }) => score > scored[0].score * leastShare);
-    return [...groupBy(found, ({ section }) => section.page)].map(([page, hits]) => {
-      const results = hits.map(({ section, score }) => resultOf(section, score, terms));
-      if (results.some(({ location }) => location === page)) return results;
-      const top = this.#sections.find(({ location }) => location === page);
-      return [...results, { location: page, title: escaped(top.title), text: '', score: 0, terms: {} }];
-    });
-  }
-
-  /** A term is a word of the query, with the weight of each stem that may stand for it. */
-  #termsOf(words) {
     const subjects = words.every((word) => fillers.has(word)) ? words : words.filter((word) => !fillers.has(word));
-    return [...new Set(subjects)].map((word) => {
-      const stem = stemOf(word);
-      const longer = word === words.at(-1) ? [...this.#frequencies.keys()].filter((key) => key.startsWith(word)) : [];
-      const weights = new Map([
-        ...longer.map((key) => [key, completionWeight]),
-        ...(synonymsByStem.get(stem) ?? []).map((key) => [key, synonymWeight]),
-        [stem, 1],
-      ]);
-      const equivalents = [stem, ...(synonymsByStem.get(stem) ?? [])];
-      return { word, weights, rarity: Math.min(...equivalents.map((key) => this.#rarity(key))) };
+    const queries = [...new Set(subjects)].flatMap((word) => queriesFor(word, word === words.at(-1)));
+    const pairs = words.slice(1).map((word, index) => ` ${stemOf(words[index])} ${stemOf(word)} `);
+    const hits = this.#index.search({ queries });
+    for (const hit of hits) {
+      const { weight, stems } = this.#sections.get(hit.id);
+      hit.score *= weight * (1 + phraseWeight * pairs.filter((pair) => stems.includes(pair)).length);
+    }
+    hits.sort((a, b) => b.score - a.score);
+    const found = hits.slice(0, mostSections).filter(({ score }) => score > hits[0].score * leastShare);
+    return [...groupBy(found, ({ id }) => this.#sections.get(id).page)].map(([page, ofPage]) => {
+      const results = ofPage.map((hit) => resultOf(this.#sections.get(hit.id), hit, subjects));
+      if (results.some(({ location }) => location === page)) return results;
+      return [
+        ...results,
+        { location: page, title: escaped(this.#sections.get(page).title), text: '', score: 0, terms: {} },
+      ];
     });
-  }
-
-  #rarity(stem) {
-    return Math.log(1 + this.#sections.length / (1 + (this.#frequencies.get(stem) ?? 0)));
-  }
-
-  #score(section, terms, words) {
-    const strengths = terms.map(({ weights }) =>
-      Math.max(...[...weights].map(([stem, weight]) => weight * this.#strength(section, stem))),
-    );
-    const present = terms.filter((_, index) => strengths[index] > 0);
-    if (present.length === 0) return 0;
-    const coverage = sum(present.map(({ rarity }) => rarity)) / sum(terms.map(({ rarity }) => rarity));
-    const forWords = sum(terms.map(({ rarity }, index) => rarity * strengths[index]));
-    return (forWords + this.#phraseScore(section, words.map(stemOf))) * coverage ** 2 * section.weight;
-  }
-
-  /** Tells how much a section is about a word. */
-  #strength({ counts, length, heading, pageTitle }, stem) {
-    const count = counts.get(stem) ?? 0;
-    const inText = count / (count + saturation * (1 - lengthPenalty + (lengthPenalty * length) / this.#meanLength));
-    // A word is more of the subject of a short heading than of a long one.
-    const inHeading = heading.has(stem) ? headingWeight / Math.sqrt(heading.size) : 0;
-    return inText + inHeading + (pageTitle.has(stem) ? pageTitleWeight / Math.sqrt(pageTitle.size) : 0);
-  }
-
-  #phraseScore({ phrases }, stems) {
-    const pairs = stems.slice(1).map((stem, index) => [stems[index], stem]);
-    const present = pairs.filter((pair) => phrases.includes(` ${pair.join(' ')} `));
-    return phraseWeight * sum(present.map((pair) => Math.min(...pair.map((stem) => this.#rarity(stem)))));
   }
 }
 
+const synonymsOf = (word) => synonymsByStem.get(stemOf(word)) ?? [];
+
+/** The last word of a query may be unfinished. */
+function queriesFor(word, isLast) {
+  return [
+    { queries: [stemOf(word)], prefix: isLast },
+    { queries: synonymsOf(word), boostTerm: () => synonymWeight },
+  ];
+}
+
 /** The theme names the `terms` that are false as missing, and highlights the others on the page. */
-function resultOf(section, score, terms) {
-  const isHit = (word) => terms.some(({ weights }) => weights.has(stemOf(word.toLowerCase())));
-  const has = ({ weights }) =>
-    [...weights.keys()].some((stem) => section.counts.has(stem) || section.pageTitle.has(stem));
+function resultOf({ location, title, text }, { score, terms, queryTerms }, subjects) {
+  const isHit = (word) => terms.includes(stemOf(word.toLowerCase()));
+  const has = (word) => [stemOf(word), ...synonymsOf(word)].some((stem) => queryTerms.includes(stem));
   // With the group, split() keeps the words, at the odd positions.
-  const marked = (text) =>
-    text
+  const marked = (line) =>
+    line
       .split(/([\p{L}\p{N}]+)/u)
       .map((part, index) => (index % 2 === 1 && isHit(part) ? `<mark data-md-highlight>${part}</mark>` : escaped(part)))
       .join('');
   return {
-    location: section.location,
-    title: marked(section.title),
-    text: marked(teaserOf(section, terms)),
+    location,
+    title: marked(title),
+    text: marked(teaserOf(text, terms)),
     score,
-    terms: Object.fromEntries(terms.map((term) => [term.word, has(term)])),
+    terms: Object.fromEntries(subjects.map((word) => [word, has(word)])),
   };
 }
 
-/** Returns the text around the rarest word of the query, since a section may be a table with a hundred rows. */
-function teaserOf({ text }, terms) {
-  const words = [...text.matchAll(wordPattern)];
-  const hits = [...terms]
-    .sort((a, b) => b.rarity - a.rarity)
-    .map(({ weights }) => words.find(([word]) => weights.has(stemOf(word.toLowerCase()))));
-  const position = hits.find((hit) => hit !== undefined)?.index ?? 0;
+/** Returns the text around the hit that is rarest in it, since a section may be a table with a hundred rows. */
+function teaserOf(text, terms) {
+  const hits = [...text.matchAll(wordPattern)].filter(([word]) => terms.includes(stemOf(word.toLowerCase())));
+  const [rarest] = [...groupBy(hits, ([word]) => stemOf(word.toLowerCase())).values()].sort(
+    (a, b) => a.length - b.length,
+  );
+  const position = rarest?.[0].index ?? 0;
   const start = position <= teaser.before ? 0 : text.lastIndexOf(' ', position - teaser.before) + 1;
   const rest = start > 0 ? `… ${text.slice(start)}` : text;
   return rest.length > teaser.length ? `${rest.slice(0, teaser.length).replace(/\S*$/, '')}…` : rest;

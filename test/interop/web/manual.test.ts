@@ -9,6 +9,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -65,8 +66,9 @@ describe('npm run manual', () => {
   it('names each mistake in the pages, and keeps the last site', () => {
     const copy = mkdtempSync(join(tmpdir(), 'farm-manual-'));
     onTestFinished(() => rmSync(copy, { recursive: true }));
-    for (const path of ['scripts', 'package.json', 'src/web/browser/icon.svg'])
-      cpSync(join(top, path), join(copy, path), { recursive: true });
+    for (const path of ['scripts', 'package.json', 'package-lock.json', 'src/web/browser/icon.svg'])
+      cpSync(join(top, path), join(copy, path), { recursive: true, preserveTimestamps: true });
+    symlinkSync(join(top, 'node_modules'), join(copy, 'node_modules'));
     cpSync(join(docs, 'farm.svg'), join(copy, 'docs/farm.svg'));
     for (const name of ['README', 'CHANGELOG', 'CONTRIBUTING', 'SECURITY', 'docs/a'])
       writeFileSync(join(copy, `${name}.md`), '# Title\n');
