@@ -61,9 +61,10 @@ export class PrivatePlaces {
     this.outdated = outdatedTrees(live.directory);
     this.log = new ReplacementLog(log);
     this.looks = new RepeatedLook((signal) => this.look(signal), log);
-    views.untilInPlace = () =>
+    views.trees.delayBackgroundWork(() =>
       // On a disk that fails, the work reports its own error.
-      examined(() => this.areTreesInPlace(), true) ? undefined : new Promise((go) => this.waiting.push(go));
+      examined(() => this.areTreesInPlace(), true) ? undefined : new Promise((go) => this.waiting.push(go)),
+    );
     views.shared.state = this.state;
   }
 
@@ -94,7 +95,7 @@ export class PrivatePlaces {
         const name = owner < firstSharedOwner ? live.published.byAddress.get(client)?.name : undefined;
         if (name === undefined) return views.view(owner, generation, client);
         // A tree that is not open would be created in the new directory.
-        const mayServe = views.openTree(name) === undefined ? this.areTreesInPlace() : this.wereTreesInPlace;
+        const mayServe = views.trees.openTree(name) === undefined ? this.areTreesInPlace() : this.wereTreesInPlace;
         if (!mayServe) throw replacedError(this.allTrees.path);
         const served = views.view(owner, generation, client);
         if (served === undefined) return undefined;
@@ -116,7 +117,7 @@ export class PrivatePlaces {
 
   private isTreeInPlace(name: string | undefined): boolean {
     const place = name === undefined ? undefined : this.trees.get(name);
-    const isOpen = name !== undefined && place !== undefined && this.options.views.openTree(name) === place.tree;
+    const isOpen = name !== undefined && place !== undefined && this.options.views.trees.openTree(name) === place.tree;
     return this.areTreesInPlace() && (!isOpen || this.check(place.directory));
   }
 
@@ -174,7 +175,7 @@ export class PrivatePlaces {
 
   private async releaseClosedTrees(): Promise<void> {
     for (const [name, { tree, directory }] of this.trees) {
-      if (this.options.views.openTree(name) === tree) continue;
+      if (this.options.views.trees.openTree(name) === tree) continue;
       this.trees.delete(name);
       await this.release(directory);
     }

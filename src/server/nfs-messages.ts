@@ -6,11 +6,11 @@ import type { Fields, Level } from '../base/log.ts';
 import type { Bottleneck } from '../config/disks/bottleneck.ts';
 import type { Obstacle } from '../config/disks/obstacle.ts';
 import type { Logins } from '../config/node-trust.ts';
+import type { TreeOutcome, TreeRequest } from '../conflicts/end.ts';
 import type { Published } from '../overlays/live.ts';
 import type { PackedList } from '../overlays/packed-list.ts';
 import type { NfsEvent } from '../protocols/nfs/exports.ts';
 import type { Mapping } from '../protocols/rpc/portmap/mappings.ts';
-import type { TreeOutcome, TreeRequest } from '../roots/end-conflicts.ts';
 
 /** Bytes that were added to a user's files without NFS. */
 export interface Charge {

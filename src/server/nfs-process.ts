@@ -14,6 +14,7 @@ import { nfsProcessesMax } from '../config/farm.ts';
 import { loadTrustPolicies, useFeatures } from '../config/features.ts';
 import { indexFarm } from '../config/registry.ts';
 import { firstSharedOwner } from '../config/shared.ts';
+import { changeServedTree, withRefusal } from '../conflicts/end.ts';
 import * as features from '../features/index.ts';
 import { Images } from '../image-store/images.ts';
 import type { FollowedFarm, Published } from '../overlays/live.ts';
@@ -27,7 +28,6 @@ import { Relay, startRelay } from '../protocols/rpc/process-relay.ts';
 import type { CallForwarder } from '../protocols/rpc/program.ts';
 import { ReplyCache } from '../protocols/rpc/reply-cache.ts';
 import { openAcceptor, type RpcAcceptor, rpcErrorLogger } from '../protocols/rpc/server.ts';
-import { withRefusal } from '../roots/end-conflicts.ts';
 import { handleKey } from '../roots/handle-key.ts';
 import { fenceObstacles, openFarmLocks, withLeases } from '../roots/locks.ts';
 import { PrivatePlaces } from '../roots/private-places.ts';
@@ -111,11 +111,12 @@ async function start({
   await loadTrustPolicies();
   const farm = new ReceivedFarm(directory, served);
   const images = new Images(directory, served.overlay);
-  const views = new NodeViews(farm, images, systemClock, log);
+  const views = new NodeViews(farm, images, systemClock, log, {
+    renderAgain: () => sendToParent({ kind: 'render' }),
+    onKeyReader: (node) => sendToParent({ kind: 'key-reader', node }),
+    hasRoot: askHasRoot,
+  });
   views.setLogins(logins);
-  views.renderAgain = () => sendToParent({ kind: 'render' });
-  views.onKeyReader = (node) => sendToParent({ kind: 'key-reader', node });
-  views.hasRoot = askHasRoot;
   const observe = (event: NfsEvent) =>
     sendToParent({ kind: 'observed', event, begins: event.kind === 'mounted' && views.isBootMount(event.path) });
   const ring = nfsDoneCalls(directory, index);
@@ -197,10 +198,10 @@ async function handleRequest(
   if (question.kind === 'change')
     return withRefusal(() => {
       places.refuseIfReplaced(question.request.node);
-      return views.changeTree(question.request);
+      return changeServedTree(views.trees, question.request);
     });
   if (question.kind === 'wipe') {
-    await views.wipe(question.node);
+    await views.trees.wipe(question.node);
     return undefined;
   }
   if (question.kind === 'charge') {
@@ -208,7 +209,7 @@ async function handleRequest(
     return undefined;
   }
   if (question.kind === 'hold') {
-    await views.hold(question.nodes);
+    await views.trees.holdForBackup(question.nodes);
     return undefined;
   }
   if (question.kind === 'logins') {

@@ -198,7 +198,7 @@ describe('a tree that is being opened', () => {
 
   it('can be wiped meanwhile', async () => {
     const { client, root, views, directory } = await restarted();
-    const [{ status }] = await Promise.all([client.getattr(root), views.wipe('n1')]);
+    const [{ status }] = await Promise.all([client.getattr(root), views.trees.wipe('n1')]);
     expect([status, privateTrees(directory)]).toEqual([70, []]);
   });
 
@@ -224,7 +224,7 @@ describe('wiping', () => {
     const before = await mounted();
     await before.create(before.root, 'f', { kind: 'file' }, {});
     expect(privateTree(directory, 'n1').objects).toBe(1);
-    await views.wipe('n1');
+    await views.trees.wipe('n1');
     expect(await whenReady(() => views.view(1, before.generation, n1))).toBeUndefined();
     expect(privateTrees(directory)).toEqual([]);
     expect(names(await mounted())).toEqual(['etc']);

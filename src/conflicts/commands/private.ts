@@ -20,19 +20,19 @@ import { foldNames } from '../../config/host-range.ts';
 import { Images } from '../../image-store/images.ts';
 import { selectNodes } from '../../nodes/select-nodes.ts';
 import { LiveFarm } from '../../overlays/live.ts';
+import type { TreeContext } from '../../roots/open-views.ts';
+import { runOnServerOrLocally } from '../../roots/server-lock.ts';
+import { lastVersion } from '../../vfs/private/read-private.ts';
+import { isDiscardedPath } from '../../vfs/updates/restore.ts';
 import {
   changeClosedTree,
   isAmong,
   readTreeOutcome,
-  type TreeContext,
   type TreeOutcome,
   type TreeRequest,
   treeRequestPath,
   withRefusal,
-} from '../../roots/end-conflicts.ts';
-import { runOnServerOrLocally } from '../../roots/server-lock.ts';
-import { lastVersion } from '../../vfs/private/read-private.ts';
-import { isDiscardedPath } from '../../vfs/updates/restore.ts';
+} from '../end.ts';
 import { type ConflictsByNode, unfoldConflicts } from '../scan/fold.ts';
 import { type Conflict, conflictsInRoot } from '../scan/tree-conflicts.ts';
 import { conflictDiff } from './diff.ts';

@@ -1,7 +1,7 @@
 // Says what `farm private revert`, `undo` and `keep` have done, once for all nodes with the same outcome.
 import { printable } from '../../base/printable.ts';
 import { foldNames } from '../../config/host-range.ts';
-import type { TreeOutcome, TreeRequest } from '../../roots/end-conflicts.ts';
+import type { TreeOutcome, TreeRequest } from '../end.ts';
 
 type Action = TreeRequest['action'];
 

@@ -11,6 +11,7 @@ import { privateCommand } from '../../../src/cli/files/private.ts';
 import { loadFarm } from '../../../src/config/config.ts';
 import { addNodes } from '../../../src/config/edit/add-nodes.ts';
 import { initFarm } from '../../../src/config/edit/init-farm.ts';
+import { changeServedTree } from '../../../src/conflicts/end.ts';
 import { forgetFindings } from '../../../src/doctor/nodes/forget.ts';
 import { Images } from '../../../src/image-store/images.ts';
 import { LiveFarm } from '../../../src/overlays/live.ts';
@@ -149,7 +150,12 @@ it('a revert without a conflict is shown while it waits, and when a later change
   const shown = async () => (await farm('conflicts', 'n3')).stdout;
   await boot('n3', async (tree, views) => {
     await install(tree, '4');
-    await views.changeTree({ node: 'n3', action: 'revert', paths: ['/var/lib/dpkg'], onlyConflicts: false });
+    await changeServedTree(views.trees, {
+      node: 'n3',
+      action: 'revert',
+      paths: ['/var/lib/dpkg'],
+      onlyConflicts: false,
+    });
     expect(await shown()).toMatch(/^n3 +\/var\/lib\/dpkg\/status +waits for a restart +unchanged$/m);
     await install(tree, '5');
   });
@@ -160,7 +166,7 @@ it('a revert without a conflict is shown while it waits, and when a later change
 it('a server reverts on a running node, and on one that is off', async () => {
   const seen = await boot('n1', async (tree, views) => {
     for (const node of ['n1', 'n2'])
-      await views.changeTree({ node, action: 'revert', paths: ['/etc'], onlyConflicts: false });
+      await changeServedTree(views.trees, { node, action: 'revert', paths: ['/etc'], onlyConflicts: false });
     return read(tree, '/etc/motd');
   });
   expect([seen, (await farm('conflicts', '/etc')).stdout]).toEqual(['3\n', 'No conflicts.\n']);

@@ -8,6 +8,7 @@ import { ipv4 } from '../../../src/base/addresses.ts';
 import { whenReady } from '../../../src/base/disk/waiting-call.ts';
 import { loadFarm } from '../../../src/config/config.ts';
 import { privateDirectory } from '../../../src/config/directory.ts';
+import { changeServedTree } from '../../../src/conflicts/end.ts';
 import { treeConflicts } from '../../../src/conflicts/scan/tree-conflicts.ts';
 import { managedFileFindings } from '../../../src/doctor/nodes/managed-files.ts';
 import { Images } from '../../../src/image-store/images.ts';
@@ -130,10 +131,11 @@ ${more}\n`,
       keepsHistory,
     });
     const clock = { now: () => 1_800_000_000_000 };
-    const views = new NodeViews(live, new Images(directory, live.published.overlay), clock, log);
-    views.renderAgain = () => void live.readNow();
-    views.hasRoot = async () => this.hasRoot;
-    views.onKeyReader = (node) => void live.noteKeyReader(node);
+    const views = new NodeViews(live, new Images(directory, live.published.overlay), clock, log, {
+      renderAgain: () => void live.readNow(),
+      hasRoot: async () => this.hasRoot,
+      onKeyReader: (node) => void live.noteKeyReader(node),
+    });
     this.running = { live, views };
   }
 
@@ -167,7 +169,9 @@ ${more}\n`,
 
   /** Does what `farm private revert` or `undo` does. */
   async command(action: 'revert' | 'undo', paths: readonly string[] = []): Promise<void> {
-    const outcome = await this.running?.views.changeTree({ node: 'n1', action, paths, onlyConflicts: false });
+    const outcome =
+      this.running &&
+      (await changeServedTree(this.running.views.trees, { node: 'n1', action, paths, onlyConflicts: false }));
     if (outcome?.refusal !== undefined) throw new Error(outcome.refusal);
   }
 

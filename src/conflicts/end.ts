@@ -1,22 +1,21 @@
 // Carries out `farm private revert`, `undo` and `keep`: in the NFS process that has the tree, or in the command if none runs.
 
 import * as z from 'zod/mini';
-import type { Clock } from '../base/clock.ts';
 import { errorMessage, FarmError } from '../base/errors.ts';
 import { anyList, anyText, flag, objectParser, optional } from '../base/json/schemas.ts';
 import { runCooperatively } from '../base/steps.ts';
 import { privateDirectory } from '../config/directory.ts';
 import { type Farm, type Node, tagClient } from '../config/farm.ts';
 import { imageHistory } from '../image-store/image-history.ts';
-import type { Images, ImageVersion } from '../image-store/images.ts';
+import { isHeld } from '../roots/backup-hold.ts';
+import type { OpenViews, TreeContext } from '../roots/open-views.ts';
+import { outlastsBoot } from '../roots/settle-tree.ts';
+import { currentBase, nextBase, versionOfTree } from '../roots/tree-version.ts';
 import { PrivateStore } from '../vfs/private/private-store.ts';
-import { lastVersion } from '../vfs/private/read-private.ts';
 import { isAtOrBelow, type Root, realPath } from '../vfs/private/root.ts';
 import { TreeError } from '../vfs/tree.ts';
 import type { TreeConflict } from '../vfs/updates/conflicts.ts';
 import { type ConflictChoice, keepConflicts, revertConflicts, revertPaths, undoRevert } from '../vfs/updates/revert.ts';
-import { isHeld } from './backup-hold.ts';
-import { outlastsBoot } from './settle-tree.ts';
 
 /** Path on the control socket: a POST of a `TreeRequest`, which is answered with a `TreeOutcome`. */
 export const treeRequestPath = '/private/change';
@@ -46,12 +45,6 @@ export const readTreeOutcome = objectParser(() => ({
 }));
 export type TreeOutcome = ReturnType<typeof readTreeOutcome>;
 
-export interface TreeContext {
-  readonly farm: Farm;
-  readonly images: Images;
-  readonly clock: Clock;
-}
-
 /** Returns true if a conflict, or one of its parts, is at or below one of `paths`. */
 export function isAmong(
   paths: readonly string[],
@@ -62,29 +55,7 @@ export function isAmong(
   return tops.some((top) => isAtOrBelow(path, top) || parts.some(({ edit }) => isAtOrBelow(edit.path, top)));
 }
 
-/** Returns the version over which a node's tree is changed; undefined if it has no tree. Throws `image.missing`. */
-export function versionOfTree({ farm, images }: TreeContext, node: Node): ImageVersion | undefined {
-  const booted = lastVersion(privateDirectory(farm.directory, node.name));
-  return booted === undefined || images.base(booted) !== undefined ? booted : nextBase(images, node).version;
-}
-
-function currentBase(images: Images, { profile }: Node): ConflictChoice['next'] | undefined {
-  const version = images.current(profile.image);
-  return version === undefined ? undefined : images.base(version);
-}
-
-function nextBase(images: Images, node: Node): ConflictChoice['next'] {
-  const { name, profile } = node;
-  const base = currentBase(images, node);
-  if (base !== undefined) return base;
-  throw new FarmError(
-    'image.missing',
-    `image ${profile.image} of ${name} is not there`,
-    `build it: farm image build ${profile.image}`,
-  );
-}
-
-export function requireNode({ nodes }: Farm, name: string): Node {
+function requireNode({ nodes }: Farm, name: string): Node {
   const node = nodes.find((each) => each.name === name);
   if (node === undefined)
     throw new FarmError('node.unknown', `there is no node ${name}`, 'farm status lists the nodes');
@@ -102,11 +73,7 @@ export async function withRefusal(work: () => Promise<TreeOutcome>): Promise<Tre
 }
 
 /** Resolves once the result is on disk. Throws a `FarmError` if it refuses, or cannot save. */
-export async function changeOpenTree(
-  context: TreeContext,
-  store: PrivateStore,
-  request: TreeRequest,
-): Promise<TreeOutcome> {
+async function changeOpenTree(context: TreeContext, store: PrivateStore, request: TreeRequest): Promise<TreeOutcome> {
   const unsaved = (error: unknown): never => {
     throw new FarmError(
       'private.unsaved',
@@ -154,11 +121,21 @@ function mountPoints({ profile: { shared, mounts, disks } }: Node): readonly str
   return ['/mfs', ...paths].map((path) => Buffer.from(path).toString('latin1'));
 }
 
+/** For the NFS process that has the tree. */
+export function changeServedTree(trees: OpenViews, request: TreeRequest): Promise<TreeOutcome> {
+  return withRefusal(() =>
+    trees.withStore(request.node, async (store, context) => {
+      requireNode(context.farm, request.node);
+      return store === undefined ? { paths: [] } : changeOpenTree(context, store, request);
+    }),
+  );
+}
+
 /** The caller must make sure that no NFS process runs. */
 export async function changeClosedTree(context: TreeContext, request: TreeRequest): Promise<TreeOutcome> {
   const { farm, images } = context;
   const node = requireNode(farm, request.node);
-  const version = versionOfTree(context, node);
+  const version = versionOfTree(farm, images, node);
   const base = version === undefined ? undefined : images.base(version);
   if (base === undefined) return { paths: [] };
   if (isHeld(farm.directory))
