@@ -22,6 +22,7 @@ test('the runtime dependencies are exactly these, with pinned versions', () => {
     'diff',
     'handlebars',
     'koffi',
+    'lru-cache',
     'marked',
     'pino',
     'preact',

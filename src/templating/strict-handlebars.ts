@@ -2,7 +2,7 @@
 // arguments, block parameters and intermediate path segments, so each path is rewritten into a lookup helper call that
 // knows its source position.
 import Handlebars from 'handlebars';
-import { LruCache } from '../base/lru-cache.ts';
+import { LRUCache } from 'lru-cache';
 import { wrapPartials } from './partials.ts';
 import { exceededLimit, RenderLimitError, type RenderUsage } from './work-limits.ts';
 
@@ -46,14 +46,16 @@ export function compileStrictly(text: string): Template {
 interface Compiled {
   readonly paths: readonly hbs.AST.PathExpression[];
   readonly render: (values: object) => string;
-  readonly characters: number;
 }
 
+const maxCachedCharacters = 1 << 19;
+
 /** Compiling takes far longer than rendering for a few nodes. */
-const compiled = new LruCache<string, Compiled>({
-  maxEntries: 512,
-  maxWeight: 1 << 19,
-  weigh: (one) => one.characters,
+const compiled = new LRUCache<string, Compiled>({
+  max: 512,
+  maxSize: maxCachedCharacters,
+  // The cache takes neither an entry without a size, nor one that is larger than itself.
+  sizeCalculation: (_, text) => Math.min(text.length + 1, maxCachedCharacters),
 });
 
 function compileOnce(text: string): Compiled {
@@ -61,7 +63,7 @@ function compileOnce(text: string): Compiled {
   if (known !== undefined) return known;
   const program = handlebars.parse(text);
   const paths = [...pathsOf(program, false)];
-  const made = { paths, render: compileSimple(program) ?? compileFull(program), characters: text.length };
+  const made = { paths, render: compileSimple(program) ?? compileFull(program) };
   compiled.set(text, made);
   return made;
 }

@@ -1,9 +1,9 @@
 // Caches small image files, which are immutable and shared by all nodes, so that READ needs no system call or copy.
 
+import { LRUCache } from 'lru-cache';
 import { readFullyAsync, withOpenFile } from '../base/disk/async-fs.ts';
 import type { DiskQueue } from '../base/disk/disk-queue.ts';
 import { CallLoads } from '../base/disk/waiting-call.ts';
-import { LruCache } from '../base/lru-cache.ts';
 
 /** Most files of a boot are smaller. For larger ones, a system call matters little beside sending the data. */
 const maxFileBytes = 64 * 1024;
@@ -13,7 +13,10 @@ const maxCacheBytes = 6 * 1024 * 1024;
 const paddingBytes = 3;
 
 export class FileCache {
-  private readonly files = new LruCache<string, Buffer>({ maxWeight: maxCacheBytes, weigh: ({ length }) => length });
+  private readonly files = new LRUCache<string, Buffer>({
+    maxSize: maxCacheBytes,
+    sizeCalculation: ({ length }) => length,
+  });
   private readonly loads = new CallLoads<Buffer>();
   private readonly loading = new Map<string, Promise<Buffer>>();
 

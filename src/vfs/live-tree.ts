@@ -1,8 +1,8 @@
 // A synthetic file system like proc(5), used for /hpc and /mfs: reads generate text, and writes call a function.
 
 import { createHash } from 'node:crypto';
+import { LRUCache } from 'lru-cache';
 import type { Clock } from '../base/clock.ts';
-import { LruCache } from '../base/lru-cache.ts';
 import { fromMilliseconds, isLater, nextTime } from './timestamp.ts';
 import {
   type Attributes,
@@ -84,7 +84,7 @@ export class LiveTree implements Tree {
   private readonly clock: Clock;
   private readonly named = new Map<ObjectId, LiveInode>([[rootId, { id: rootId, path: '', parent: rootId }]]);
   private readonly ids = new Map<string, ObjectId>([['', rootId]]);
-  private readonly shown = new LruCache<ObjectId, Snapshot>({ maxEntries: maxSnapshots });
+  private readonly shown = new LRUCache<ObjectId, Snapshot>({ max: maxSnapshots });
   /** The latest timestamp assigned. */
   private last: Timestamp;
   private readonly startedAt: Timestamp;

@@ -1,12 +1,12 @@
 // Keeps recently used files open, because NFS has READ and WRITE but no open and close.
 
 import { readSync } from 'node:fs';
+import { LRUCache } from 'lru-cache';
 import { closeAsync, fsyncAsync, openAsync, readFullyAsync } from '../base/disk/async-fs.ts';
 import { DiskQueue, type JobKind } from '../base/disk/disk-queue.ts';
 import { RecentlyUsed } from '../base/disk/recently-used.ts';
 import { currentCall, NotReady } from '../base/disk/waiting-call.ts';
 import { errorMessage, systemCode } from '../base/errors.ts';
-import { LruCache } from '../base/lru-cache.ts';
 import { KeyedQueue } from '../base/serial-queue.ts';
 import type { Eventually } from './tree.ts';
 import { TreeError } from './tree.ts';
@@ -33,7 +33,7 @@ export type WriteState = Pick<OpenFile, 'isDirty'>;
 /** The open files of one disk. */
 export class OpenFiles {
   readonly disk: DiskQueue;
-  private readonly open: LruCache<string, OpenFile>;
+  private readonly open: LRUCache<string, OpenFile>;
   private readonly recentRanges = new RecentlyUsed(cachedRangeMs);
   private readonly reading = new Map<string, Promise<unknown>>();
   private readonly closing = new KeyedQueue();
@@ -44,7 +44,12 @@ export class OpenFiles {
 
   constructor(disk = new DiskQueue(), limit: number = maxOpenFiles) {
     this.disk = disk;
-    this.open = new LruCache({ maxEntries: limit, onEvict: (key, file) => this.release(key, file) });
+    this.open = new LRUCache({
+      max: limit,
+      dispose: (file, key, reason) => {
+        if (reason === 'evict') this.release(key, file);
+      },
+    });
   }
 
   /**
@@ -135,7 +140,7 @@ export class OpenFiles {
 
   /** Closes the descriptors of all keys that begin with `prefix`. */
   async close(prefix = ''): Promise<void> {
-    for (const [key] of this.open) if (key.startsWith(prefix)) this.evict(key);
+    for (const key of [...this.open.keys()]) if (key.startsWith(prefix)) this.evict(key);
     for (const [key, closed] of [...this.closing.pending]) if (key.startsWith(prefix)) await closed;
   }
 

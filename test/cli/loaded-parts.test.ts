@@ -42,19 +42,23 @@ it.each([
     ['commander', 'zod/mini'],
     ['src/cli/nodes/status.ts', 'src/features/sealed/status-text.ts'],
   ],
-  ['farm node list', ['commander', 'diff', 'handlebars', 'source-map', 'yaml', 'zod'], ['src/cli/nodes/node.ts']],
+  [
+    'farm node list',
+    ['commander', 'diff', 'handlebars', 'lru-cache', 'source-map', 'yaml', 'zod'],
+    ['src/cli/nodes/node.ts'],
+  ],
   [
     'farm user list',
-    ['commander', 'diff', 'handlebars', 'source-map', 'yaml', 'zod'],
+    ['commander', 'diff', 'handlebars', 'lru-cache', 'source-map', 'yaml', 'zod'],
     ['src/cli/users/user.ts', 'src/features/school/commands/import.ts'],
   ],
 ])('%s loads only %j', (_, packages, command) => {
   expect(packagesIn(loadedBy(['src/cli/main.ts', ...command]))).toEqual(packages);
 });
 
-it('an NFS process loads no package but zod/mini, and no HTTP server, which would take memory in each', () => {
+it('an NFS process loads no package but lru-cache and zod/mini, and no HTTP server, which would take memory in each', () => {
   const files = loadedBy(['src/server/nfs-process.ts', 'src/features/sealed/trust.ts']);
   expect(files).toContain('src/protocols/nfs/server.ts');
-  expect(packagesIn(files)).toEqual(['zod/mini']);
+  expect(packagesIn(files)).toEqual(['lru-cache', 'zod/mini']);
   expect(files.filter((file) => file.startsWith('src/boot/http/'))).toEqual([]);
 });

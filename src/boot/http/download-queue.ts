@@ -18,7 +18,6 @@
 
 import type { Ipv4 } from '../../base/addresses.ts';
 import type { Clock } from '../../base/clock.ts';
-import { LruCache } from '../../base/lru-cache.ts';
 import { minDownloads, nextLimit, type RateSample } from './download-limit.ts';
 
 /** Responses up to this size never wait: menus, signatures, iPXE and shim. */
@@ -80,7 +79,7 @@ export class DownloadQueue {
   private readonly clock: Clock;
   /** Sorted by position. The first `limit` that are not stalled run. */
   private readonly entries: Entry[] = [];
-  private readonly tickets = new LruCache<Ipv4, Ticket>();
+  private readonly tickets = new Map<Ipv4, Ticket>();
   private nextPosition = 0;
   private limit = minDownloads;
   private isContended = false;
@@ -113,7 +112,7 @@ export class DownloadQueue {
       if (Math.abs(now - usedAt) < ticketLifetimeMs) break;
       this.tickets.delete(owner);
     }
-    let ticket = this.tickets.peek(client);
+    let ticket = this.tickets.get(client);
     if (ticket === undefined || ticket.downloads >= downloadsPerTicket) {
       ticket = { position: this.nextPosition, downloads: 0, usedAt: now };
       this.nextPosition += 1;
@@ -125,6 +124,8 @@ export class DownloadQueue {
 
   private keepTicket(client: Ipv4, ticket: Ticket): void {
     ticket.usedAt = this.clock.now();
+    // This moves it to the end, so that the oldest tickets come first.
+    this.tickets.delete(client);
     this.tickets.set(client, ticket);
   }
 

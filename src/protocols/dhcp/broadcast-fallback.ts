@@ -1,5 +1,5 @@
 // Falls back to broadcast for clients that retransmit after a unicast reply (RFC 2131 4.1).
-import { LruCache } from '../../base/lru-cache.ts';
+import { LRUCache } from 'lru-cache';
 import type { Route } from './route.ts';
 
 /**
@@ -17,7 +17,7 @@ interface LastReply {
 
 export class BroadcastFallback {
   /** Keyed by hardware address. */
-  private readonly clients = new LruCache<string, LastReply>({ maxEntries: maxClients });
+  private readonly clients = new LRUCache<string, LastReply>({ max: maxClients });
 
   /**
    * Switches a client to broadcast for a minute once it repeats a message. Renewals are exempt, since the client may be

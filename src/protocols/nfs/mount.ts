@@ -2,10 +2,10 @@
 // Version 3 belongs to NFS version 3; versions 1 and 2 belong to NFS version 2.
 
 import { posix } from 'node:path';
+import { LRUCache } from 'lru-cache';
 import type { Ipv4 } from '../../base/addresses.ts';
 import type { ByteWriter } from '../../base/bytes.ts';
 import { NotReady, whenReady } from '../../base/disk/waiting-call.ts';
-import { LruCache } from '../../base/lru-cache.ts';
 import type { ObjectId, Tree } from '../../vfs/tree.ts';
 import type { Body } from '../rpc/message.ts';
 import { type Caller, nullProcedure, type Procedure, voidBody } from '../rpc/program.ts';
@@ -82,7 +82,7 @@ const result1: MountResult = {
 
 /** All versions share one mount list. U-Boot calls version 2 without negotiating. */
 export function mountVersions(state: MountState): ReadonlyMap<number, readonly Procedure[]> {
-  const mounted = new LruCache<string, Mounted>({ maxEntries: maxMounts });
+  const mounted = new LRUCache<string, Mounted>({ max: maxMounts });
   const common = procedures(state, mounted, result1);
   const exportAll = common.slice(-1); // EXPORTALL is not in RFC 1094, but all servers treat it as EXPORT
   return new Map([
@@ -92,7 +92,7 @@ export function mountVersions(state: MountState): ReadonlyMap<number, readonly P
   ]);
 }
 
-function procedures(state: MountState, mounted: LruCache<string, Mounted>, result: MountResult): readonly Procedure[] {
+function procedures(state: MountState, mounted: LRUCache<string, Mounted>, result: MountResult): readonly Procedure[] {
   const define = (name: string, run: Procedure['run']): Procedure => ({ name, once: false, run });
   return [
     nullProcedure,
@@ -109,7 +109,7 @@ function procedures(state: MountState, mounted: LruCache<string, Mounted>, resul
 
 function mountPath(
   state: MountState,
-  mounted: LruCache<string, Mounted>,
+  mounted: LRUCache<string, Mounted>,
   result: MountResult,
   { client, port }: Caller,
   path: string,
@@ -152,8 +152,8 @@ function normalizePath(path: string): string {
 }
 
 /** Returns the latest mounts, as many as fit into one reply, the oldest first. */
-function recentMounts(mounted: LruCache<string, Mounted>): readonly Mounted[] {
-  const all = Array.from(mounted, ([, entry]) => entry);
+function recentMounts(mounted: LRUCache<string, Mounted>): readonly Mounted[] {
+  const all = [...mounted.values()].reverse();
   let first = all.length;
   for (let bytes = 0; first > 0; first -= 1) {
     bytes += entryOverheadBytes + (all[first - 1]?.path.length ?? 0);
@@ -162,13 +162,13 @@ function recentMounts(mounted: LruCache<string, Mounted>): readonly Mounted[] {
   return all.slice(first);
 }
 
-function unmount(state: MountState, mounted: LruCache<string, Mounted>, client: Ipv4, path: string): Body {
+function unmount(state: MountState, mounted: LRUCache<string, Mounted>, client: Ipv4, path: string): Body {
   if (mounted.delete(`${client} ${normalizePath(path)}`)) state.observe({ kind: 'unmounted', client, path });
   return voidBody;
 }
 
-function unmountAll(state: MountState, mounted: LruCache<string, Mounted>, client: Ipv4): Body {
-  for (const [, entry] of mounted) if (entry.client === client) unmount(state, mounted, client, entry.path);
+function unmountAll(state: MountState, mounted: LRUCache<string, Mounted>, client: Ipv4): Body {
+  for (const entry of [...mounted.values()]) if (entry.client === client) unmount(state, mounted, client, entry.path);
   return voidBody;
 }
 

@@ -4,7 +4,6 @@
 import type { Ipv4 } from '../../base/addresses.ts';
 import { ByteWriter } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
-import { LruCache } from '../../base/lru-cache.ts';
 import { encodeReply, flavors, type Reply } from './message.ts';
 
 /** Covers a client's in-flight calls: at most a few hundred on Linux. */
@@ -36,7 +35,7 @@ export class ReplyCache {
   private readonly clock: Clock;
   private readonly maxEntries: number;
   /** Least recently active client first. Clients without entries are removed. */
-  private readonly clients = new LruCache<Ipv4, ClientReplies>();
+  private readonly clients = new Map<Ipv4, ClientReplies>();
   /** Calls that are still running, by client and key. They never expire, since a frozen disk can hold them for hours. */
   private readonly running = new Map<string, Promise<Reply>>();
   private count = 0;
@@ -51,7 +50,7 @@ export class ReplyCache {
     const now = this.clock.now();
     this.expireIdlestClient(now);
     const key = callKey(message);
-    const known = this.clients.get(client)?.get(key);
+    const known = this.use(client)?.get(key);
     if (known !== undefined && now - known.at < replyTtlMs)
       return { kind: 'relayed', xid: message.readUInt32BE(0), message: Buffer.from(known.reply, 'latin1') };
     const call = `${client} ${key}`;
@@ -69,6 +68,15 @@ export class ReplyCache {
       );
     } else this.store(client, key, reply);
     return reply;
+  }
+
+  /** Returns a client's replies, and makes it the most recently active. */
+  private use(client: Ipv4): ClientReplies | undefined {
+    const entries = this.clients.get(client);
+    if (entries === undefined) return undefined;
+    this.clients.delete(client);
+    this.clients.set(client, entries);
+    return entries;
   }
 
   /** Otherwise a node that has booted and writes no more would keep its replies. */
@@ -110,7 +118,7 @@ export class ReplyCache {
   private store(client: Ipv4, key: string, reply: Reply): void {
     if (reply.kind !== 'success' && reply.kind !== 'relayed') return;
     const now = this.clock.now();
-    const entries: ClientReplies = this.clients.get(client) ?? new Map();
+    const entries: ClientReplies = this.use(client) ?? new Map();
     this.clients.set(client, entries);
     this.evictExpired(entries, now);
     if (!entries.delete(key)) this.count += 1;

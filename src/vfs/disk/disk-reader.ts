@@ -2,13 +2,13 @@
 
 import type { StatsFs } from 'node:fs';
 import { type BigIntStats, constants, readlinkSync, statfsSync } from 'node:fs';
+import { LRUCache } from 'lru-cache';
 import type { Clock } from '../../base/clock.ts';
 import { readlinkAsync, statfsAsync } from '../../base/disk/async-fs.ts';
 import { type AsyncSetting, BackgroundSync } from '../../base/disk/background-sync.ts';
 import type { DiskQueue, JobKind } from '../../base/disk/disk-queue.ts';
 import { syncFileSystem } from '../../base/disk/system-calls.ts';
 import { CallLoads } from '../../base/disk/waiting-call.ts';
-import { LruCache } from '../../base/lru-cache.ts';
 import { allDone } from '../open-files.ts';
 import type { DiskSpace } from '../private/quota.ts';
 import type { TagIndex } from '../tags/tag-index.ts';
@@ -102,7 +102,7 @@ export class DiskReader {
   protected readonly lacksLog: boolean;
   protected readonly readsDirectories: boolean;
   /** The permission bits that default ACLs deny to the latest files that were made without a mode. */
-  protected readonly withheldAtCreation = new LruCache<ObjectId, number>({ maxEntries: 4096 });
+  protected readonly withheldAtCreation = new LRUCache<ObjectId, number>({ max: 4096 });
   protected readonly sweepTimer: NodeJS.Timeout;
   protected isClosed = false;
 

@@ -2,9 +2,9 @@
 // entries change.
 
 import { type BigIntStats, readdirSync } from 'node:fs';
+import { LRUCache } from 'lru-cache';
 import { readdirAsync } from '../../base/disk/async-fs.ts';
 import { CallLoads } from '../../base/disk/waiting-call.ts';
-import { LruCache } from '../../base/lru-cache.ts';
 import type { Name, ObjectId } from '../tree.ts';
 import { fdPath } from './descriptors.ts';
 import type { DiskJobs } from './disk-jobs.ts';
@@ -45,9 +45,10 @@ const maxCachedNames = 500_000;
 const maxCollisions = 10_000;
 
 export class ListingCache {
-  private readonly scanned = new LruCache<ObjectId, Scanned>({
-    maxWeight: maxCachedNames,
-    weigh: ({ names }) => names.length,
+  private readonly scanned = new LRUCache<ObjectId, Scanned>({
+    maxSize: maxCachedNames,
+    // The cache would refuse a larger directory, and each READDIR would then read it again.
+    sizeCalculation: ({ names }) => Math.min(names.length + 1, maxCachedNames),
   });
   private readonly now: () => number;
   private readonly jobs: DiskJobs;

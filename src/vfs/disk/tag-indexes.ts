@@ -1,9 +1,9 @@
 // Caches each directory's tagged names, so that LOOKUP need not read the directory.
 
 import { type BigIntStats, readdirSync } from 'node:fs';
+import { LRUCache } from 'lru-cache';
 import { preloadDirectory } from '../../base/disk/async-fs.ts';
 import { CallLoads } from '../../base/disk/waiting-call.ts';
-import { LruCache } from '../../base/lru-cache.ts';
 import { TagIndex } from '../tags/tag-index.ts';
 import type { Name, ObjectId } from '../tree.ts';
 import { fdPath } from './descriptors.ts';
@@ -13,8 +13,8 @@ interface Indexed {
   /** Index of the names that end in `$$`. Other names are looked up on the disk. */
   readonly index: TagIndex<true>;
   /** Directory times when the index was last valid. */
-  mtimeNs: bigint;
-  ctimeNs: bigint;
+  readonly mtimeNs: bigint;
+  readonly ctimeNs: bigint;
   /** Time at which the directory was read, in milliseconds since the epoch. */
   readonly readAt: number;
   /** How long the directory took to read, in milliseconds. */
@@ -35,15 +35,16 @@ const smallDirectoryEntries = 200;
 /** Larger directories wait this multiple of their scan time, limiting rescans to a fifth of the run time. */
 const pauseFactor = 4;
 
-const maxDirectories = 50_000;
 /** For all directories together; about 100 MB. */
 const maxTaggedNames = 500_000;
+/** What a directory itself counts as, in names. */
+const directorySize = 10;
 
 export class TagIndexes {
-  private readonly known = new LruCache<ObjectId, Indexed>({
-    maxEntries: maxDirectories,
-    maxWeight: maxTaggedNames,
-    weigh: ({ index }) => index.raw.size,
+  private readonly known = new LRUCache<ObjectId, Indexed>({
+    maxSize: maxTaggedNames,
+    // The cache would refuse a larger directory, and each LOOKUP would then read it again.
+    sizeCalculation: ({ index }) => Math.min(directorySize + index.raw.size, maxTaggedNames),
   });
   private readonly now: () => number;
   private readonly jobs: DiskJobs;
@@ -103,12 +104,11 @@ export class TagIndexes {
    * timestamp can be trusted.
    */
   changed(id: ObjectId, stat: BigIntStats, change: { readonly added?: Name; readonly removed?: Name }): void {
-    this.known.update(id, (known) => {
-      if (change.removed?.endsWith('$$') === true) known.index.remove(change.removed);
-      if (change.added?.endsWith('$$') === true) known.index.add(change.added, true);
-      known.mtimeNs = stat.mtimeNs;
-      known.ctimeNs = stat.ctimeNs;
-    });
+    const known = this.known.peek(id);
+    if (known === undefined) return;
+    if (change.removed?.endsWith('$$') === true) known.index.remove(change.removed);
+    if (change.added?.endsWith('$$') === true) known.index.add(change.added, true);
+    this.known.set(id, { ...known, mtimeNs: stat.mtimeNs, ctimeNs: stat.ctimeNs });
   }
 
   forget(id: ObjectId): void {

@@ -1,7 +1,7 @@
 // Decides which processes run the same program, and keeps what this node has learned about each program.
 import { readFile, readlink } from 'node:fs/promises';
 import { basename, resolve } from 'node:path';
-import { LruCache } from '../../../base/lru-cache.ts';
+import { LRUCache } from 'lru-cache';
 import { ProgramHistory } from '../../balancing-rules/program-history.ts';
 import type { ProcessInfo } from './process-info.ts';
 import { UnfitNodes } from './unfit-nodes.ts';
@@ -38,7 +38,7 @@ export function programName({ executable, args, directory, parent }: Invocation)
 }
 
 export class Programs {
-  private readonly known = new LruCache<string, Program>({ maxEntries: maxPrograms });
+  private readonly known = new LRUCache<string, Program>({ max: maxPrograms });
 
   /** Returns the program of a process that is at home. `isPortable`: mosrun --portable. Throws read errors. */
   async of({ pid, parent, uids }: ProcessInfo, isPortable: boolean): Promise<Program> {

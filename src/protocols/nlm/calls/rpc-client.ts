@@ -1,8 +1,8 @@
 // RPC client with port mapper lookup.
 
+import { LRUCache } from 'lru-cache';
 import type { ByteReader, ByteWriter } from '../../../base/bytes.ts';
 import { WireError } from '../../../base/errors.ts';
-import { LruCache } from '../../../base/lru-cache.ts';
 import type { RemoteProcedure } from '../../rpc/client-message.ts';
 import { portmapPort, portmapProgram, protocolNumbers } from '../../rpc/portmap/mappings.ts';
 import type { Transport } from '../../rpc/program.ts';
@@ -45,7 +45,7 @@ class PortmappedClient implements RpcClient {
   private readonly portmapPort: number;
   private readonly timeScale: number;
   private readonly clients: Readonly<Record<Transport, CallTransport>>;
-  private readonly ports = new LruCache<string, CachedPort>({ maxEntries: maxCachedPorts });
+  private readonly ports = new LRUCache<string, CachedPort>({ max: maxCachedPorts });
   private readonly limiter = new CallLimiter(callLimits);
   private isClosed = false;
 
