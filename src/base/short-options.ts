@@ -1,4 +1,4 @@
-// Parses short options like getopt(3), for mosrun, mtop and setpe.
+// Parses short options like getopt(3), for mosrun, mtop and setpe, whose options are openMosix's.
 
 export interface Option {
   readonly letter: string;

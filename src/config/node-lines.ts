@@ -1,5 +1,5 @@
 // Fast path for the one-line node entries that `farm add-node` writes to farm.yaml. With 1,000 nodes, it saves two
-// thirds of the CPU time of `farm node list`.
+// thirds of the CPU time that `farm node list` takes with the package yaml alone.
 
 /** The nodes of farm.yaml and their text offsets. */
 export interface NodeLines {

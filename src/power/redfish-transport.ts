@@ -1,3 +1,4 @@
+// Sends Redfish requests to a BMC. It uses node:https, since fetch() cannot pin a BMC's self-signed certificate.
 import type { ClientRequest } from 'node:http';
 import { type RequestOptions, request } from 'node:https';
 import type { Socket } from 'node:net';

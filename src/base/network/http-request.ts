@@ -1,4 +1,4 @@
-// Sends one HTTP request, and reads a short response as text.
+// Sends one HTTP request, and reads a short response as text. fetch() cannot send from a privileged port.
 import { once } from 'node:events';
 import { type IncomingHttpHeaders, type IncomingMessage, type RequestOptions, request } from 'node:http';
 

@@ -1,4 +1,6 @@
 // Reads a tar as it streams in: POSIX ustar and pax, with the extensions of GNU and star (tar(5)).
+// The package tar turns the byte E9 of a name into U+FFFD, and does not expand a sparse file. tar-stream damages such
+// names too.
 import { WireError } from '../../base/errors.ts';
 import type { Device, Timestamp } from '../../vfs/tree.ts';
 import type { ExtendedAttributes } from './extended-attributes.ts';

@@ -1,5 +1,5 @@
 // Writes tar records that mksquashfs(1) and busybox read: POSIX.1-2017 ustar, GNU long names, pax records for
-// attributes.
+// attributes. The packages tar and tar-stream damage a name that is not UTF-8.
 import type { ExtendedAttributes } from './extended-attributes.ts';
 
 export interface TarEntry {

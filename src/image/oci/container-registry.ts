@@ -1,4 +1,5 @@
 // Pulls from a registry: OCI distribution-spec 1.1 ("Pulling manifests", "Pulling blobs"), with token authentication.
+// With skopeo in its place, imports would fail on every server that lacks that program.
 import type { IncomingMessage } from 'node:http';
 import { FarmError } from '../../base/errors.ts';
 import { readChallenge } from './challenge.ts';

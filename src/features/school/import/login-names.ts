@@ -1,4 +1,5 @@
 // Derives logins from first initial and family name: Anna Müller becomes amueller.
+// The package any-ascii would make amuller of her.
 
 export interface PersonName {
   readonly given: string;
