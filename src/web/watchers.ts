@@ -1,4 +1,5 @@
 // Streams the room to browsers: the full state once, then changes every second.
+import { isDeepStrictEqual } from 'node:util';
 import type { Ipv4 } from '../base/addresses.ts';
 import { errorMessage } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
@@ -97,17 +98,7 @@ function changeText(before: RoomMaps, after: RoomMaps): string {
 function changedItems(before: ReadonlyMap<string, object>, after: ReadonlyMap<string, object>): readonly string[] {
   const changes: string[] = [];
   for (const [key, item] of after)
-    if (!deepEqual(before.get(key), item)) changes.push(`${JSON.stringify(key)}:${JSON.stringify(item)}`);
+    if (!isDeepStrictEqual(before.get(key), item)) changes.push(`${JSON.stringify(key)}:${JSON.stringify(item)}`);
   for (const key of before.keys()) if (!after.has(key)) changes.push(`${JSON.stringify(key)}:null`);
   return changes;
-}
-
-function deepEqual(one: unknown, other: unknown): boolean {
-  if (one === other) return true;
-  if (typeof one !== 'object' || typeof other !== 'object' || one === null || other === null) return false;
-  const keys = Object.keys(one);
-  return (
-    keys.length === Object.keys(other).length &&
-    keys.every((key) => deepEqual(Reflect.get(one, key), Reflect.get(other, key)))
-  );
 }
