@@ -10,6 +10,7 @@
 // --rounds N           default 2: the servers in turn, all loads, again; the medians are printed
 // --seconds N          of each load, default 3
 // --processes N        of farm's NFS service; default its own
+// --vm kernel|go       runs all in an emulated PC on a small image, with the kernel's WireGuard or with wireguard-go
 // --keep DIRECTORY     where logs and configuration go, and stay
 // --smoke              a short run of small loads, which fails if a call does; without --images, of a small image
 import { execFile, execFileSync } from 'node:child_process';
@@ -20,8 +21,8 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { flag, listOf, number, oneOf, readOptions } from '../../scripts/options.mjs';
 import { sealedPackages } from '../../scripts/ready.mjs';
-import { enterOwnNamespaces } from '../support/namespaces.mjs';
-import { prepare } from '../support/prepare.mjs';
+import { enterOwnNamespaces, isInOwnNamespaces } from '../support/namespaces.mjs';
+import { prepare, sharedImages } from '../support/prepare.mjs';
 import { startSealedFarm } from './sealed.mjs';
 import {
   address,
@@ -48,6 +49,7 @@ const { values: options } = readOptions(import.meta.url, {
   rounds: { type: 'string', default: '2', check: number },
   seconds: { type: 'string', default: '3', check: number },
   processes: { type: 'string', check: number },
+  vm: { type: 'string', check: oneOf('kernel', 'go') },
   keep: { type: 'string' },
   smoke: flag,
 });
@@ -59,7 +61,14 @@ const graceSeconds = options.smoke ? 30 : 120;
 const load = fileURLToPath(new URL('load.mjs', import.meta.url));
 
 const tunnelPackages = options.only.includes('sealed') ? [...sealedPackages, 'curl'] : [];
-await prepare({ needsRoot: true, packages: [...ganeshaPackages, ...tunnelPackages], ...imageNeeds(options) });
+const vmPackages = options.vm === undefined ? [] : ['busybox-static', 'cpio', 'kmod', 'qemu-system-x86', 'xz-utils'];
+const packages = [...ganeshaPackages, ...tunnelPackages, ...vmPackages];
+await prepare({ needsRoot: true, packages, ...imageNeeds(options) });
+if (options.vm !== undefined && !isInOwnNamespaces) {
+  const { runInVirtualMachine } = await import('../support/virtual-machine.mjs');
+  const version = join(options.images ?? sharedImages, 'debian-13', 'current');
+  runInVirtualMachine(version, options.vm === 'go' ? ['module_blacklist=wireguard'] : []);
+}
 enterOwnNamespaces();
 await compare();
 
@@ -68,7 +77,8 @@ async function compare() {
   mkdirSync(directory, { recursive: true });
   for (const [program, ...args] of [...networkCommands, ['mount', '-t', 'tmpfs', 'tmpfs', '/run'], ['rpcbind']])
     execFileSync(String(program), args);
-  const images = await imagesFor(options, directory);
+  // In the emulated PC, the small image is in memory. The host's files would be slower than any tunnel.
+  const images = await imagesFor(options.vm === undefined ? options : { smoke: true }, directory);
   const root = resolve(images, 'debian-13', readlinkSync(join(images, 'debian-13', 'current')), 'root');
   const only = options.only.split(',');
   const servers = [];

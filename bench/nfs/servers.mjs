@@ -35,8 +35,8 @@ const clientMac = (number) =>
 export const ganeshaPackages = ['iproute2', 'nfs-ganesha', 'nfs-ganesha-vfs', 'rpcbind'];
 const ports = { ganesha: 2050, ganeshaMount: 20_048, unfs3: 2051, floor: 2052 };
 
-/** Server startup timeout in seconds. */
-const startLimit = 60;
+/** The seconds in which a server must start, which suffice in an emulated PC too. */
+const startLimit = 300;
 
 /**
  * Starts a program and waits until its log matches `ready`. Output goes directly to the file `log`, since an undrained
