@@ -40,6 +40,28 @@ export const recursiveRm = defineRule({
   },
 });
 
+export const copiedIterator = defineRule({
+  query: ast('JS_STATIC_MEMBER_EXPRESSION'),
+  run(node, { filePath }) {
+    if (!runsOnNode(filePath)) return;
+    if (/^\[\.{3}[\w.]+\.(keys|values|entries)\(\)\]\s*\.(some|every|find|reduce)$/.test(node.text))
+      registerDiagnostic(node, 'error', 'An iterator has this method too. Leave out the array.');
+  },
+});
+
+export const copiedList = defineRule({
+  query: ast('JS_CALL_EXPRESSION'),
+  run(node, { filePath }) {
+    if (runsOnNode(filePath) && /^([\w.]+)\.set\([^,]+, \[\.{3}\(\1\.get\(/.test(node.text))
+      registerDiagnostic(node, 'error', 'Add to a list in a map with `map.getOrInsert(key, []).push(value)`.');
+  },
+});
+
+/** Returns true for a file of src/, unless it is for browsers, which may be some years old. */
+function runsOnNode(filePath) {
+  return isInSource(filePath) && !filePath.includes('/browser/');
+}
+
 /** Returns true for a file of src/, and false for one of scripts/, which only maintainers run. */
 function isInSource(filePath) {
   return /(?:^|.*\/)(src|scripts)\//.exec(filePath)?.[1] === 'src';

@@ -35,7 +35,9 @@ function boot(version, kernelArgs) {
     ['-virtfs', 'local,path=/,mount_tag=host,security_model=none,readonly=on,multidevs=remap'],
     ['-device', `isa-debug-exit,iobase=${exitPort}`],
   ];
-  const { status, error } = spawnSync('qemu-system-x86_64', options.flat(), { stdio: ['ignore', 'inherit', 'inherit'] });
+  const { status, error } = spawnSync('qemu-system-x86_64', options.flat(), {
+    stdio: ['ignore', 'inherit', 'inherit'],
+  });
   if (error) throw error;
   return status;
 }
@@ -49,7 +51,8 @@ function writeInitramfs(directory, root) {
   const [release = ''] = readdirSync(modules);
   const needed = execFileSync('modprobe', ['-d', root, '-S', release, '--show-depends', '--all', ...rootModules]);
   const files = new Set(String(needed).match(/(?<=^insmod )\S+/gm));
-  for (const file of files) writeFileSync(join(tree, basename(file, '.xz')), execFileSync('xzcat', [file], { maxBuffer: 1e8 }));
+  for (const file of files)
+    writeFileSync(join(tree, basename(file, '.xz')), execFileSync('xzcat', [file], { maxBuffer: 1e8 }));
   const benchmark = [process.execPath, ...process.argv.slice(1)].map(quoted).join(' ');
   const script = `export PATH=${quoted(process.env['PATH'] ?? '')} FARM_BENCH_INSIDE=1
 cd ${quoted(process.cwd())} && ${benchmark}

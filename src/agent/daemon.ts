@@ -70,10 +70,7 @@ export async function startAgent(settings: Settings, log: Log): Promise<Agent> {
   const config = readNodeConfig(settings.config);
   const mapFile = await chooseMap(settings, log);
   const state = await openState(settings.stateDirectory, config.configured, log);
-  let fail: (error: FarmError) => void = () => {};
-  const failed = new Promise<FarmError>((resolve) => {
-    fail = resolve;
-  });
+  const { promise: failed, resolve: fail } = Promise.withResolvers<FarmError>();
   const wiring = wire(settings, log, { key, config, state }, fail);
   const parts: Part[] = [{ poll: () => key.poll() }, { leave: wiring.eviction.close }];
   try {

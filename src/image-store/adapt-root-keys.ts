@@ -33,7 +33,7 @@ export function adaptRootKeys(files: Files, root: RootView, isOwn: (file: Overla
   const logins = loginsByTag(files, root);
   const isRead =
     !needsHomeKeys(root) &&
-    [...logins.values()].every((login) => login === undefined || !farmKeysObstacle(login, (path) => above(root, path)));
+    logins.values().every((login) => login === undefined || !farmKeysObstacle(login, (path) => above(root, path)));
   const paths = new Set(files.map(({ path }) => path));
   const closed = paths.has(farmKeysPath) ? imageHomeTags(root).map((tag) => farmKeysVersion(tag, undefined)) : [];
   return [...(isRead ? files : withHomeKeys(files)), ...closed.filter(({ path }) => !paths.has(path))].flatMap(

@@ -117,7 +117,7 @@ export class ModuleOptions {
     this.overlays.set(overlay, indexes);
     const client = tagClient(farm, node);
     return [...indexes].flatMap(([directory, index]) =>
-      [...new Set([...index.raw.keys()].map((name) => parseTaggedName(name)?.plain ?? name))].flatMap((name) => {
+      [...new Set(index.raw.keys().map((name) => parseTaggedName(name)?.plain ?? name))].flatMap((name) => {
         const file = index.resolve(name, client);
         return file === undefined ? [] : [{ path: `${directory}/${name}`, text: textOf(file, root) }];
       }),
@@ -130,9 +130,8 @@ function indexOverlay(overlay: readonly OverlayFile[]): Map<string, TagIndex<Ove
   for (const file of overlay) {
     const directory = dirname(file.path);
     if (!isModprobeDirectory(directory)) continue;
-    const index = indexes.get(directory) ?? new TagIndex<OverlayFile>();
+    const index = indexes.getOrInsertComputed(directory, () => new TagIndex<OverlayFile>());
     index.add(basename(file.path), file);
-    indexes.set(directory, index);
   }
   return indexes;
 }

@@ -25,6 +25,7 @@ import {
 } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
 import { unlessError } from '../base/errors.ts';
+import { openDescriptor } from '../base/files/descriptor.ts';
 
 /** Paths are byte strings, one character per byte, since the names in a root need not be UTF-8. */
 const bytesOf = (path: string): Buffer => Buffer.from(path, 'latin1');
@@ -114,16 +115,12 @@ class Sharing {
     const other = unlessError(unreadable, () => openSync(source, constants.O_RDONLY | constants.O_NOFOLLOW));
     if (other === undefined) return false;
     try {
-      const own = openSync(file, 'r');
-      try {
-        for (;;) {
-          const count = readSync(own, ownChunk);
-          if (unlessError(unreadable, () => readSync(other, otherChunk)) !== count) return false;
-          if (count === 0) return true;
-          if (ownChunk.compare(otherChunk, 0, count, 0, count) !== 0) return false;
-        }
-      } finally {
-        closeSync(own);
+      using own = openDescriptor(file, 'r');
+      for (;;) {
+        const count = readSync(own.fd, ownChunk);
+        if (unlessError(unreadable, () => readSync(other, otherChunk)) !== count) return false;
+        if (count === 0) return true;
+        if (ownChunk.compare(otherChunk, 0, count, 0, count) !== 0) return false;
       }
     } finally {
       closeSync(other);

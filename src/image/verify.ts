@@ -1,17 +1,8 @@
 // Verifies an image version: file sizes, SHA-256 sums, and absence of extra files.
 import { createHash } from 'node:crypto';
-import {
-  closeSync,
-  constants,
-  lstatSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  readlinkSync,
-  readSync,
-  type Stats,
-} from 'node:fs';
+import { constants, lstatSync, readdirSync, readFileSync, readlinkSync, readSync, type Stats } from 'node:fs';
 import { systemCode, unlessError, WireError } from '../base/errors.ts';
+import { openDescriptor } from '../base/files/descriptor.ts';
 import { type ManifestEntry, parseMtree } from './formats/mtree.ts';
 import { type ImageManifest, isOutdated, versionOf } from './manifest.ts';
 
@@ -108,16 +99,12 @@ function checkContent(
 function hashFile(path: string, onRead: (bytes: number) => void): string {
   const hash = createHash('sha256');
   const chunk = Buffer.allocUnsafe(chunkBytes);
-  const fd = openSync(Buffer.from(path, 'latin1'), constants.O_RDONLY | constants.O_NOFOLLOW);
-  try {
-    for (;;) {
-      const count = readSync(fd, chunk);
-      if (count === 0) return hash.digest('hex');
-      hash.update(chunk.subarray(0, count));
-      onRead(count);
-    }
-  } finally {
-    closeSync(fd);
+  using file = openDescriptor(Buffer.from(path, 'latin1'), constants.O_RDONLY | constants.O_NOFOLLOW);
+  for (;;) {
+    const count = readSync(file.fd, chunk);
+    if (count === 0) return hash.digest('hex');
+    hash.update(chunk.subarray(0, count));
+    onRead(count);
   }
 }
 

@@ -1,8 +1,9 @@
 // Connects a terminal to a machine's serial console, through the unix socket that QEMU listens on.
-import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
+import { fstatSync, readSync } from 'node:fs';
 import { connect } from 'node:net';
 import type { Readable, Writable } from 'node:stream';
 import { FarmError } from '../base/errors.ts';
+import { openDescriptor } from '../base/files/descriptor.ts';
 import type { Lab } from './lab.ts';
 
 /** Key that leaves the console: Ctrl-], as in telnet and virsh, because no program on a serial line needs it. */
@@ -18,15 +19,11 @@ interface Terminal extends Readable {
 
 /** Returns the last whole lines of a console log. */
 export function recentOutput(path: string, maxBytes: number): Buffer {
-  const file = openSync(path, 'r');
-  try {
-    const { size } = fstatSync(file);
-    const bytes = Buffer.alloc(Math.min(size, maxBytes));
-    readSync(file, bytes, 0, bytes.length, size - bytes.length);
-    return bytes.subarray(bytes.indexOf(0x0a) + 1);
-  } finally {
-    closeSync(file);
-  }
+  using file = openDescriptor(path, 'r');
+  const { size } = fstatSync(file.fd);
+  const bytes = Buffer.alloc(Math.min(size, maxBytes));
+  readSync(file.fd, bytes, 0, bytes.length, size - bytes.length);
+  return bytes.subarray(bytes.indexOf(0x0a) + 1);
 }
 
 /**

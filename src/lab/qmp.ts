@@ -60,12 +60,7 @@ export async function openQmp(input: Readable, output: Writable, onEvent: (name:
       `the machine ended before it answered ${command}`,
       'look for the reason in its console log and the lab’s log',
     );
-  let greeted: () => void = () => {};
-  let notGreeted: (error: FarmError) => void = () => {};
-  const greeting = new Promise<void>((resolve, reject) => {
-    greeted = resolve;
-    notGreeted = reject;
-  });
+  const { promise: greeting, resolve: greeted, reject: notGreeted } = Promise.withResolvers<void>();
 
   const receive = (line: string) => {
     const message = parse(line);

@@ -149,7 +149,5 @@ function numbersIn(path: string): ReadonlyMap<string, number> {
   } catch (error) {
     if (systemCode(error) !== 'ENOENT') throw error;
   }
-  return new Map(
-    [...text.matchAll(/^([^:\n]+):[^:\n]*:(\d+):/gm)].map(([, name = '', number]) => [name, Number(number)]),
-  );
+  return new Map(text.matchAll(/^([^:\n]+):[^:\n]*:(\d+):/gm).map(([, name = '', number]) => [name, Number(number)]));
 }

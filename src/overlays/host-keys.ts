@@ -17,7 +17,11 @@ const line = /^([0-9a-f]{32}) ([0-9A-Za-z+/]{43}=)$/gm;
 
 export function hostKeys(directory: string, secret: Buffer): HostKeys {
   const path = join(stateDirectory(directory), 'ssh-host-keys');
-  const cached = new Map([...readIfExists(path).matchAll(line)].map(([, id = '', point = '']) => [id, point]));
+  const cached = new Map(
+    readIfExists(path)
+      .matchAll(line)
+      .map(([, id = '', point = '']) => [id, point]),
+  );
   const used = new Map<string, string>();
   let isNew = false;
   return {

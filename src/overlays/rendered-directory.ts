@@ -3,7 +3,6 @@
 import { createHash } from 'node:crypto';
 import {
   chmodSync,
-  closeSync,
   constants,
   fchmodSync,
   fchownSync,
@@ -13,7 +12,6 @@ import {
   lstatSync,
   lutimesSync,
   mkdirSync,
-  openSync,
   readdirSync,
   readFileSync,
   readlinkSync,
@@ -22,6 +20,7 @@ import {
 } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { FarmError, systemCode } from '../base/errors.ts';
+import { openDescriptor } from '../base/files/descriptor.ts';
 import { truePath } from '../base/files/mounts.ts';
 import { mountsWithin } from '../base/files/remove-tree.ts';
 import type { OverlayFile } from '../vfs/graft.ts';
@@ -101,17 +100,13 @@ function writeFile(top: string, { path, mode, uid, gid, body }: OverlayFile, mad
     linkSync(bytesOrText(`${older.directory}/${path}`), at);
     return ownLine;
   }
-  const file = openSync(at, 'wx', 0o600);
-  try {
-    writeFileSync(file, bytes);
-    // chown before chmod, since it clears set-id bits. The file is already root's.
-    if (isRoot && (uid !== 0 || gid !== 0)) fchownSync(file, uid, gid);
-    if (mode !== 0o600) fchmodSync(file, mode);
-    futimesSync(file, timeOf(sum), timeOf(sum));
-    return ownLine;
-  } finally {
-    closeSync(file);
-  }
+  using file = openDescriptor(at, 'wx', 0o600);
+  writeFileSync(file.fd, bytes);
+  // chown before chmod, since it clears set-id bits. The file is already root's.
+  if (isRoot && (uid !== 0 || gid !== 0)) fchownSync(file.fd, uid, gid);
+  if (mode !== 0o600) fchmodSync(file.fd, mode);
+  futimesSync(file.fd, timeOf(sum), timeOf(sum));
+  return ownLine;
 }
 
 function line(mode: string, sum: string, path: string): string {
@@ -206,10 +201,9 @@ function ownFiles(target: string): Written | undefined {
   if (!names.includes(manifestName)) throw foreign(target, 'farm render did not write it');
   const text = readFileSync(`${target}/${manifestName}`, 'utf8');
   const listed = new Map(
-    [...text.matchAll(/^(\d+) ([0-9a-f]{64}) (.*)$/gm)].map(([, mode = '', sum = '', path = '']): [string, Listed] => [
-      path,
-      { mode, sum },
-    ]),
+    text
+      .matchAll(/^(\d+) ([0-9a-f]{64}) (.*)$/gm)
+      .map(([, mode = '', sum = '', path = '']): [string, Listed] => [path, { mode, sum }]),
   );
   const found: Found = { others: [], files: 0, asFinished: true };
   scanDirectory(Buffer.from(target), '', listed, found);

@@ -93,9 +93,8 @@ function versionsByPlainPath(files: Iterable<OverlayFile>): ReadonlyMap<string, 
   for (const file of files) {
     const name = nameOf(file.path);
     const path = `${file.path.slice(0, -name.length)}${parseTaggedName(name)?.plain ?? name}`;
-    const index = indexes.get(path) ?? new TagIndex();
+    const index = indexes.getOrInsertComputed(path, () => new TagIndex());
     index.add(name, file);
-    indexes.set(path, index);
   }
   return indexes;
 }

@@ -139,7 +139,7 @@ function eventsByOwner({ farm, status, events }: Sources) {
   const ofStrangers = new Map<string, BootEvent[]>();
   const ofServer: BootEvent[] = [];
   const add = (lists: Map<string, BootEvent[]>, key: string, event: BootEvent) =>
-    lists.set(key, [...(lists.get(key) ?? []), event]);
+    lists.getOrInsert(key, []).push(event);
   for (const event of events) {
     const node = nodeByMac.get(event.mac) ?? (names.has(event.node) ? event.node : undefined);
     const stranger = event.mac ?? event.address ?? event.node;

@@ -1,19 +1,18 @@
 // Seeds a new shared path from the image, so that mounting it hides no files.
 import {
   chmodSync,
-  closeSync,
   existsSync,
   fsyncSync,
   lchownSync,
   linkSync,
   lutimesSync,
   mkdirSync,
-  openSync,
   readSync,
   renameSync,
   symlinkSync,
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { openDescriptor } from '../base/files/descriptor.ts';
 import { removeTree } from '../base/files/remove-tree.ts';
 import { writeAll } from '../base/journal/lines.ts';
 import { allSharedDirectory, sharedDirectory, stateDirectory } from '../config/directory.ts';
@@ -102,12 +101,8 @@ function copy(image: Base, object: BaseObject, to: Buffer, path: string, copying
 }
 
 function writeFile(to: Buffer, content: Content | undefined): void {
-  const target = openSync(to, 'wx', 0o600);
-  try {
-    writeContent(target, content);
-  } finally {
-    closeSync(target);
-  }
+  using target = openDescriptor(to, 'wx', 0o600);
+  writeContent(target.fd, content);
 }
 
 /** Writes the bytes of a file of the image or the overlays to a descriptor. */
@@ -117,14 +112,10 @@ export function writeContent(target: number, content: Content | undefined): void
 }
 
 function copyBytes(from: Buffer, target: number): void {
-  const source = openSync(from, 'r');
-  try {
-    const chunk = Buffer.allocUnsafe(chunkBytes);
-    for (let got = readSync(source, chunk); got > 0; got = readSync(source, chunk))
-      writeAll(target, chunk.subarray(0, got));
-  } finally {
-    closeSync(source);
-  }
+  using source = openDescriptor(from, 'r');
+  const chunk = Buffer.allocUnsafe(chunkBytes);
+  for (let got = readSync(source.fd, chunk); got > 0; got = readSync(source.fd, chunk))
+    writeAll(target, chunk.subarray(0, got));
 }
 
 function makeDirectory(path: Buffer, mode: number): void {
@@ -135,12 +126,8 @@ function makeDirectory(path: Buffer, mode: number): void {
 
 /** Calls fsync(2) on a file or directory. */
 function sync(path: Buffer | string): void {
-  const opened = openSync(path, 'r');
-  try {
-    fsyncSync(opened);
-  } finally {
-    closeSync(opened);
-  }
+  using opened = openDescriptor(path, 'r');
+  fsyncSync(opened.fd);
 }
 
 function seconds({ seconds: whole, nanoseconds }: Timestamp): number {

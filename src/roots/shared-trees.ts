@@ -109,7 +109,7 @@ export class SharedTrees {
   }
 
   get isAnyReplaced(): boolean {
-    return [...this.places.values()].some(({ isReplaced }) => isReplaced);
+    return this.places.values().some(({ isReplaced }) => isReplaced);
   }
 
   /** Opens a path's tree. Consecutive failures are logged only once. */

@@ -44,7 +44,7 @@ export function takenAccounts(written: Farm): TakenAccounts {
   const own = new Set(written.users.flatMap(({ name, uid, gid }) => (uid === gid ? [name] : [])));
   const numbers = [
     ...farm.users.map(({ uid }) => uid),
-    ...[...holders.keys()].filter((uid) => uid < reservedIds.first),
+    ...holders.keys().filter((uid) => uid < reservedIds.first),
     // The id after that of a directory's user is probably another's.
     ...[...ofImages, ...(written.hasOtherUsers === true ? [] : left), ...archived]
       .map(([, id]) => id)

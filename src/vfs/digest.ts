@@ -1,8 +1,9 @@
 // Digests of files and directories, by which a private tree tells whether its base has changed at a path.
 import { createHash, type Hash } from 'node:crypto';
-import { closeSync, openSync, readSync } from 'node:fs';
+import { readSync } from 'node:fs';
 import { readFullyAsync, withOpenFile } from '../base/disk/async-fs.ts';
 import { systemCode } from '../base/errors.ts';
+import { openDescriptor } from '../base/files/descriptor.ts';
 import { onDisk, type Steps } from '../base/steps.ts';
 import type { Base, BaseObject, Content } from './base.ts';
 import type { TagClient } from './tags/tags.ts';
@@ -92,12 +93,8 @@ export function* contentDigest(content: Content): Steps<Digest> {
 
 function readingAt(path: Buffer, target: Buffer, offset: number): Steps<number> {
   const blocking = (): number => {
-    const fd = openSync(path, 'r');
-    try {
-      return readSync(fd, target, 0, target.length, offset);
-    } finally {
-      closeSync(fd);
-    }
+    using file = openDescriptor(path, 'r');
+    return readSync(file.fd, target, 0, target.length, offset);
   };
   return onDisk(blocking, () => withOpenFile(path, 'r', (fd) => readFullyAsync(fd, target, offset)));
 }

@@ -120,7 +120,7 @@ function offer(moves: HandshakeState, to: number, offered: JobOffer, now: number
   if (
     to === moves.self ||
     busyWith(moves, to) ||
-    [...moves.outgoing.values()].some((out) => out.offered.job.id === offered.job.id)
+    moves.outgoing.values().some((out) => out.offered.job.id === offered.job.id)
   )
     return noEffects(moves);
   const serial = moves.serial + 1;

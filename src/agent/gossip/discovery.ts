@@ -204,7 +204,7 @@ export function discoveredNodes({
   addresses,
   peers,
 }: Discovery): { readonly id: number; readonly addresses: readonly Ipv4[] }[] {
-  return [{ id, addresses }, ...[...peers.values()].map((peer) => ({ id: peer.id, addresses: peer.addresses }))].sort(
+  return [{ id, addresses }, ...peers.values().map((peer) => ({ id: peer.id, addresses: peer.addresses }))].sort(
     (a, b) => a.id - b.id,
   );
 }

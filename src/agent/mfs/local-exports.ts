@@ -116,7 +116,7 @@ export class LocalExports implements NfsExports {
 
   /** Numbered objects across all trees. */
   get objectCount(): number {
-    return [...this.areas.values()].reduce((sum, { disk }) => sum + (disk?.objectCount ?? 0), 0);
+    return this.areas.values().reduce((sum, { disk }) => sum + (disk?.objectCount ?? 0), 0);
   }
 
   private area(mount: number): ExportedMount | undefined {
@@ -196,7 +196,7 @@ export class LocalExports implements NfsExports {
   }
 
   private applyMounts(shown: readonly ShownMount[]): void {
-    const before = new Map([...this.areas.values()].map((area) => [area.shown.at, area]));
+    const before = new Map(this.areas.values().map((area) => [area.shown.at, area]));
     const areas = new Map<number, ExportedMount>();
     const byIndex: (ExportedMount | undefined)[] = [];
     for (const mount of shown) {

@@ -1,7 +1,8 @@
 // Reads and writes /hpc (or $FARM_HPC), the tools' only interface to the cluster.
-import { closeSync, constants, openSync, readFileSync, writeFileSync } from 'node:fs';
+import { constants, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage, FarmError, hasCode, systemCode, WireError } from '../../base/errors.ts';
+import { openDescriptor } from '../../base/files/descriptor.ts';
 import { readJson } from '../../base/json/read.ts';
 import { type HpcJob, type HpcNode, readJob, readNode, readSelf, type SelfNode } from '../hpc/info.ts';
 import { nodeNamed } from '../jobs/mosrun/node-names.ts';
@@ -29,12 +30,8 @@ export interface TextFiles {
 const realFiles: TextFiles = {
   read: (path) => readFileSync(path, 'utf8'),
   write(path, text) {
-    const file = openSync(path, truncateFlags);
-    try {
-      writeFileSync(file, text);
-    } finally {
-      closeSync(file);
-    }
+    using file = openDescriptor(path, truncateFlags);
+    writeFileSync(file.fd, text);
   },
 };
 

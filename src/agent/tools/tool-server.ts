@@ -2,11 +2,12 @@
 // script writes its arguments to a file named by its pid, reads replies on descriptor 3 and supplies ps output on 4.
 // Line prefixes: `t` accepted, `1` stdout, `2` stderr, `p` arguments for ps, `x` exit status, `n` fall back to Node.js.
 
-import { closeSync, constants, fstatSync, openSync, readdirSync, readSync } from 'node:fs';
+import { constants, fstatSync, readdirSync, readSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
+import { openDescriptor } from '../../base/files/descriptor.ts';
 import type { Log } from '../../base/log.ts';
 import { O_PATH } from '../../vfs/disk/descriptors.ts';
 import type { LiveTree } from '../../vfs/live-tree.ts';
@@ -108,33 +109,25 @@ export function startToolServer(tree: LiveTree, log: Log, directory = '/run/farm
 
 /** Parses NUL-terminated arguments followed by a newline. Returns undefined while incomplete. */
 function readRequestFile(path: string, pid: number): Request | undefined {
-  const fd = openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
-  try {
-    const stat = fstatSync(fd);
-    if (!stat.isFile() || stat.nlink !== 1 || stat.size > maxRequestBytes)
-      throw new FarmError('tool.refused', 'this is not a request');
-    const bytes = Buffer.alloc(stat.size);
-    const [name = '', ...args] = bytes.toString('utf8', 0, readSync(fd, bytes)).split('\0');
-    if (args.pop() === '\n') return { pid, uid: stat.uid, name, args };
-    if (statOf(pid) === undefined) throw new FarmError('tool.refused', 'its process has ended');
-    return undefined;
-  } finally {
-    closeSync(fd);
-  }
+  using file = openDescriptor(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+  const stat = fstatSync(file.fd);
+  if (!stat.isFile() || stat.nlink !== 1 || stat.size > maxRequestBytes)
+    throw new FarmError('tool.refused', 'this is not a request');
+  const bytes = Buffer.alloc(stat.size);
+  const [name = '', ...args] = bytes.toString('utf8', 0, readSync(file.fd, bytes)).split('\0');
+  if (args.pop() === '\n') return { pid, uid: stat.uid, name, args };
+  if (statOf(pid) === undefined) throw new FarmError('tool.refused', 'its process has ended');
+  return undefined;
 }
 
 /** Opens a client's pipe. The descriptor could be anything, so check it through O_PATH first. */
 function pipeOf({ pid, uid }: Request, fd: number, side: 'read' | 'write'): Socket {
-  const held = openSync(`/proc/${pid}/fd/${fd}`, O_PATH);
-  try {
-    const stat = fstatSync(held);
-    if (!stat.isFIFO() || stat.uid !== uid)
-      throw new FarmError('tool.refused', `descriptor ${fd} is not a pipe of user ${uid}`);
-    const pipe = new Socket({ fd: reopen('self', held, side), readable: side === 'read', writable: side === 'write' });
-    return pipe.on('error', () => pipe.destroy()); // the client has exited
-  } finally {
-    closeSync(held);
-  }
+  using held = openDescriptor(`/proc/${pid}/fd/${fd}`, O_PATH);
+  const stat = fstatSync(held.fd);
+  if (!stat.isFIFO() || stat.uid !== uid)
+    throw new FarmError('tool.refused', `descriptor ${fd} is not a pipe of user ${uid}`);
+  const pipe = new Socket({ fd: reopen('self', held.fd, side), readable: side === 'read', writable: side === 'write' });
+  return pipe.on('error', () => pipe.destroy()); // the client has exited
 }
 
 function environmentFor(request: Request, lines: Socket, tree: LiveTree): ToolEnvironment {

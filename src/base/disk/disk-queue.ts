@@ -112,8 +112,7 @@ const disks = new Map<bigint, DiskQueue>();
 /** Returns the queue of the file system that holds `directory`, or would hold it. */
 export function diskOf(directory: string): DiskQueue {
   const device = deviceOf(directory);
-  const disk = disks.get(device) ?? new DiskQueue(device);
-  disks.set(device, disk);
+  const disk = disks.getOrInsertComputed(device, () => new DiskQueue(device));
   disk.directories.add(directory);
   return disk;
 }

@@ -4,8 +4,9 @@
 // write to that page, and its fsync(2), then succeeds, and yet the block reads as zeros once the page is gone.
 import { type SpawnOptions, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { type BigIntStats, closeSync, fdatasyncSync, fstatSync, openSync } from 'node:fs';
+import { type BigIntStats, fdatasyncSync, fstatSync } from 'node:fs';
 import { hasCode, unlessError } from '../errors.ts';
+import { openDescriptor } from '../files/descriptor.ts';
 import { onDisk, runCooperatively, type Steps } from '../steps.ts';
 import { fdatasyncAsync } from './async-fs.ts';
 import type { WriteFailures } from './write-failures.ts';
@@ -75,19 +76,15 @@ export class FailedPages {
 /** Writes a file's dirty pages and drops all. Data that the disk refuses is then gone. */
 export function* droppingPages(fd: number): Steps {
   // With a descriptor of its own, this leaves a failure for the sync of `fd` to report.
-  const own = openSync(`/proc/self/fd/${fd}`, 'r');
-  try {
-    yield* onDisk<unknown>(
-      () => unlessError(writeErrors, () => fdatasyncSync(own)),
-      () => fdatasyncAsync(own).catch((error: unknown) => hasCode(error, writeErrors) || Promise.reject(error)),
-    );
-    // A service that is being stopped has its children killed, but must not fail its last writes for that.
-    const first = yield* runDd(own);
-    const status = typeof first === 'string' ? yield* runDd(own) : first;
-    if (status !== 0) throw new Error(`dd ended with ${status}, and has not dropped a file's cached pages`);
-  } finally {
-    closeSync(own);
-  }
+  using own = openDescriptor(`/proc/self/fd/${fd}`, 'r');
+  yield* onDisk<unknown>(
+    () => unlessError(writeErrors, () => fdatasyncSync(own.fd)),
+    () => fdatasyncAsync(own.fd).catch((error: unknown) => hasCode(error, writeErrors) || Promise.reject(error)),
+  );
+  // A service that is being stopped has its children killed, but must not fail its last writes for that.
+  const first = yield* runDd(own.fd);
+  const status = typeof first === 'string' ? yield* runDd(own.fd) : first;
+  if (status !== 0) throw new Error(`dd ended with ${status}, and has not dropped a file's cached pages`);
 }
 
 /**

@@ -47,8 +47,7 @@ export class FairQueue {
 
   /** Runs a job, which must use one thread at a time and never wait for another job. */
   async run<Result>(requester: string, job: () => Promise<Result>): Promise<Result> {
-    const flow = this.flows.get(requester) ?? { key: requester, running: 0, waiting: [] };
-    this.flows.set(requester, flow);
+    const flow = this.flows.getOrInsertComputed(requester, () => ({ key: requester, running: 0, waiting: [] }));
     if (flow.waiting.length === 0 && this.admits(flow)) this.begin(flow);
     else {
       this.turns.add(flow);

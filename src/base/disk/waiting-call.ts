@@ -153,8 +153,7 @@ export class CallLoads<Value> {
   start(key: string, load: () => Promise<Value>): Promise<unknown> {
     if (current === undefined) throw new Error('a load was started outside whenReady');
     current.outcomes ??= new Map();
-    const outcomes = current.outcomes.get(this) ?? new Map<string, () => unknown>();
-    current.outcomes.set(this, outcomes);
+    const outcomes = current.outcomes.getOrInsert(this, new Map());
     return load().then(
       (value) => outcomes.set(key, () => value),
       (error: unknown) =>

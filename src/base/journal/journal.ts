@@ -26,6 +26,7 @@ import {
 import { SharedRun } from '../disk/shared-run.ts';
 import { hasWriteFailures } from '../disk/write-failures.ts';
 import { errorMessage, FarmError, withPath } from '../errors.ts';
+import { openDescriptor } from '../files/descriptor.ts';
 import { chownToDirectoryOwner, chownToDirectoryOwnerAsync } from '../files/owner.ts';
 import { SerialQueue } from '../serial-queue.ts';
 import { onDisk, preloading, runCooperatively, runToCompletion, type Steps } from '../steps.ts';
@@ -438,12 +439,8 @@ export function* readJournal<Entry>(path: string): Iterable<Entry> {
 
 /** Makes a rename or a new name in the directory `path` durable. */
 export function syncDirectory(path: string): void {
-  const fd = openSync(path, 'r');
-  try {
-    fsyncSync(fd);
-  } finally {
-    closeSync(fd);
-  }
+  using file = openDescriptor(path, 'r');
+  fsyncSync(file.fd);
 }
 
 export function syncDirectoryAsync(path: string): Promise<void> {

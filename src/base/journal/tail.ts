@@ -4,10 +4,11 @@
 //
 // The file itself shows where its tail begins. A line is indented by a space unless everything before the previous
 // unindented line is on disk. So the tail begins at the last unindented line but one.
-import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
+import { fstatSync, readSync } from 'node:fs';
 import { readFullyAsync, withOpenFile, writeFullyAsync } from '../disk/async-fs.ts';
 import { droppingPages } from '../disk/failed-pages.ts';
 import { systemCode } from '../errors.ts';
+import { openDescriptor } from '../files/descriptor.ts';
 import { onDisk, type Steps } from '../steps.ts';
 import { writeAll } from './lines.ts';
 
@@ -51,12 +52,8 @@ export function findTail(fd: number, keepsHoles = false): Tail {
 
 /** Returns the bytes of a journal's complete lines, without prefilled zeros (prefill.ts). */
 export function journalLength(path: string): number {
-  const fd = openSync(path, 'r');
-  try {
-    return findTail(fd, true).end;
-  } finally {
-    closeSync(fd);
-  }
+  using file = openDescriptor(path, 'r');
+  return findTail(file.fd, true).end;
 }
 
 /** Call before cutting a file at `end`. Damage within its last lines looks like a torn tail, so it must not pass unseen. */
@@ -104,15 +101,11 @@ export function* renewTail(fd: number, { start, end }: Tail): Steps {
   const bytes = buffer.subarray(0, readSync(fd, buffer, 0, buffer.length, start));
   yield* droppingPages(fd);
   // `fd` may be open for appending.
-  const file = openSync(`/proc/self/fd/${fd}`, 'r+');
-  try {
-    yield* onDisk(
-      () => writeAll(file, bytes, start),
-      () => writeFullyAsync(file, bytes, start),
-    );
-  } finally {
-    closeSync(file);
-  }
+  using file = openDescriptor(`/proc/self/fd/${fd}`, 'r+');
+  yield* onDisk(
+    () => writeAll(file.fd, bytes, start),
+    () => writeFullyAsync(file.fd, bytes, start),
+  );
 }
 
 /**

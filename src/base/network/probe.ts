@@ -49,10 +49,7 @@ export class PendingProbes {
     if (known !== undefined) return known.verdict;
     if (!this.send(address)) return Promise.resolve({ kind: 'unknown' });
     let timer: NodeJS.Timeout | undefined;
-    let settle: (verdict: ProbeVerdict) => void = () => {};
-    const verdict = new Promise<ProbeVerdict>((resolve) => {
-      settle = resolve;
-    });
+    const { promise: verdict, resolve: settle } = Promise.withResolvers<ProbeVerdict>();
     const end = (value: ProbeVerdict): void => {
       clearTimeout(timer);
       this.pending.delete(address);

@@ -192,8 +192,7 @@ function serializeRequests(
   const queues = new WeakMap<StreamServer | Socket, { tail: Promise<void>; length: number }>();
   return (request: IncomingMessage, response: ServerResponse): void => {
     const { socket } = request;
-    const queue = queues.get(socket) ?? { tail: Promise.resolve(), length: 0 };
-    queues.set(socket, queue);
+    const queue = queues.getOrInsertComputed(socket, () => ({ tail: Promise.resolve(), length: 0 }));
     if (queue.length > maxPipelined) {
       socket.destroy();
       return;

@@ -112,9 +112,8 @@ function sentences(affected: readonly Affected[], state: string): readonly strin
   const names = new Map<string, string[]>();
   for (const { node, cause, effect } of affected) {
     const text = `${state}, and ${effect} when ${cause}`;
-    const alike = names.get(text) ?? [];
+    const alike = names.getOrInsert(text, []);
     alike.push(node.name);
-    names.set(text, alike);
   }
   return [...names].map(([text, alike]) => `${foldNames(alike)} ${text}`);
 }

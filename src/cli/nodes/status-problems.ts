@@ -11,7 +11,7 @@ export function stuckBootsText({ nodes, problems = [] }: FarmStatus): string {
     // An older server gives no cause.
     if (problem === undefined || (problem.cause === undefined && stage !== 'dhcp' && stage !== 'loader')) continue;
     const text = problemText(problem);
-    alike.set(text, [...(alike.get(text) ?? []), name]);
+    alike.getOrInsert(text, []).push(name);
   }
   const ofNodes = [...alike].map(([text, names]) => `${foldNames(names)}: ${text}`);
   return [...ofNodes, ...problems.filter(({ cause }) => cause !== undefined).map(problemText)].join('');

@@ -96,10 +96,10 @@ function statusText(status: FarmStatus, now: number, paragraphs: readonly Paragr
 }
 
 function outdatedText({ nodes }: FarmStatus): string {
-  const byChange = new Map<string, readonly string[]>();
+  const byChange = new Map<string, string[]>();
   for (const { name, agent, nextImage } of nodes) {
     const change = `${agent?.image} -> ${nextImage}`;
-    if (nextImage !== undefined) byChange.set(change, [...(byChange.get(change) ?? []), name]);
+    if (nextImage !== undefined) byChange.getOrInsert(change, []).push(name);
   }
   const rows = [...byChange].map(([change, names]) => [foldNames(names), change]);
   return rows.length === 0 ? '' : `\nThese nodes get another version of their image when they restart:\n${table(rows)}`;

@@ -93,9 +93,8 @@ function bmcWarnings({ nodes }: Farm): readonly ConfigWarning[] {
   for (const { name, profile } of nodes) {
     const bmc = bmcText(profile.power);
     if (bmc === undefined) continue;
-    const names = users.get(bmc) ?? [];
+    const names = users.getOrInsert(bmc, []);
     names.push(name);
-    users.set(bmc, names);
   }
   return [...users]
     .filter(([, names]) => names.length > 1)

@@ -35,7 +35,7 @@ export function applyImportedSettings(
   directory: string,
   machines: ReadonlyMap<string, NewNode>,
 ): AppliedSettings {
-  if ([...machines.values()].every(({ importedSettings = [] }) => importedSettings.length === 0))
+  if (machines.values().every(({ importedSettings = [] }) => importedSettings.length === 0))
     return nothingApplied(text);
   const drafts = new NodeDrafts(parseFarm(text, directory), text);
   const attempts = drafts.all.flatMap((draft) => {

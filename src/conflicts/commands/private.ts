@@ -163,9 +163,8 @@ async function showConflicts(directory: string, words: readonly string[], option
       for (const { path, node: onNode, image, diff } of conflictsOf(node)) {
         const row = { path: decodedPath(path), node: onNode, image, ...(diff !== undefined && { diff }) };
         const key = JSON.stringify(row);
-        const known = rows.get(key) ?? { ...row, nodes: [] };
+        const known = rows.getOrInsertComputed(key, () => ({ ...row, nodes: [] }));
         known.nodes.push(node.name);
-        rows.set(key, known);
       }
     } catch (error) {
       reportFailure(

@@ -16,7 +16,7 @@ const maxKeptPaths = 20;
 export function outcomesText(action: Action, results: readonly NodeOutcome[]): string {
   const byText = new Map<string, string[]>();
   for (const result of results)
-    for (const text of outcomeTexts(action, result)) byText.set(text, [...(byText.get(text) ?? []), result.node]);
+    for (const text of outcomeTexts(action, result)) byText.getOrInsert(text, []).push(result.node);
   return [...byText].map(([text, nodes]) => `${foldNames(nodes)}: ${text}\n`).join('');
 }
 

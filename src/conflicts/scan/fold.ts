@@ -25,9 +25,8 @@ export function foldConflicts(byNode: ConflictsByNode): readonly FoldedConflict[
   for (const [name, conflicts] of byNode) {
     for (const conflict of conflicts) {
       const key = `${conflict.path}\0${conflict.node} ${conflict.image}`;
-      const found = alike.get(key) ?? { conflict, names: [] };
+      const found = alike.getOrInsertComputed(key, () => ({ conflict, names: [] }));
       found.names.push(name);
-      alike.set(key, found);
     }
   }
   return [...alike]

@@ -68,7 +68,7 @@ function openingOf(editor: Editor, nic: string, packets: readonly Blocked[], isD
   // firewalld may put the nodes' subnet into another zone than the NIC, which has the PCs without an address.
   for (const packet of requests) {
     const key = `${packet.protocol} ${editor.zoneOf?.(packet.path)}`;
-    groups.set(key, [...(groups.get(key) ?? []), packet]);
+    groups.getOrInsert(key, []).push(packet);
   }
   const commands = [...groups.values()].flatMap((group) => {
     const [first] = group;

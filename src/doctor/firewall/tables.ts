@@ -78,7 +78,7 @@ function expandVerdictMap(rule: string): readonly string[] {
 function parseIptables(program: FilterTable['program'], listing: string): FilterTable[] {
   const body = /^\*filter$(.*?)^COMMIT$/ms.exec(listing)?.[1];
   if (body === undefined) return [];
-  const chains = new Map([...body.matchAll(/^:(\S+)/gm)].map(([, name = '']): [string, string[]] => [name, []]));
+  const chains = new Map(body.matchAll(/^:(\S+)/gm).map(([, name = '']): [string, string[]] => [name, []]));
   for (const [, chain = '', rule = ''] of body.matchAll(/^-A (\S+)( .*)/gm)) chains.get(chain)?.push(translate(rule));
   const base = (chain: string) => [{ chain, acceptsRest: !body.includes(`\n:${chain} DROP `) }];
   return [{ program, name: 'ip filter', chains, inputs: base('INPUT'), outputs: base('OUTPUT') }];

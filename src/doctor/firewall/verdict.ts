@@ -72,7 +72,7 @@ function accepts(walk: Walk, chain: string, depth: number): boolean | undefined 
 function verdictOf(rule: string, packet: Packet) {
   const plain = rule.replace(neutral, '');
   const otherProtocol = packet.protocol === 'tcp' ? 'udp' : 'tcp';
-  const isUnmet = [...plain.matchAll(conditions)].some(([, selector = '', not, values = '']) => {
+  const isUnmet = plain.matchAll(conditions).some(([, selector = '', not, values = '']) => {
     const isListed = (values.match(/[^\s{},"]+/g) ?? []).some((value) => has(packet, selector, value));
     return selector.startsWith(otherProtocol) || isListed !== (not === undefined);
   });

@@ -104,9 +104,7 @@ function* quotaWarnings({ users, userQuota }: Farm, { mounts }: Profile): Iterab
 
 function* replacedTemplates(farm: Farm, profiles: readonly Profile[], { good }: FarmOverlay): Iterable<Warning> {
   for (const key of ['interfaces', 'mounts'] as const) {
-    const own = [...good.values()].find(
-      (file) => templatesByKey[key].test(file.path) && isOwnFile(farm.directory, file),
-    );
+    const own = good.values().find((file) => templatesByKey[key].test(file.path) && isOwnFile(farm.directory, file));
     if (own === undefined || profiles.every((profile) => profile[key].length === 0)) continue;
     if (own.body.kind !== 'template' || !own.body.bytes.includes(`${key}}}`))
       yield {

@@ -22,9 +22,8 @@ export function lackingDeviceFindings(farm: Farm, nodes: readonly NodeStatus[]):
     for (const device of agent?.lackingDevices ?? []) {
       const isOutdated = nextImage !== undefined;
       const key = `${image} ${isOutdated} ${describe(device)}`;
-      const group = groups.get(key) ?? { device, image, isOutdated, names: new Set() };
+      const group = groups.getOrInsertComputed(key, () => ({ device, image, isOutdated, names: new Set() }));
       group.names.add(name);
-      groups.set(key, group);
     }
   }
   return [...groups.values()].map(({ device, image, isOutdated, names }) => ({

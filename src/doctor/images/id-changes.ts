@@ -73,9 +73,8 @@ export function nodeIdChangeFindings(
   for (const [node, to] of after) {
     const from = before.get(node) ?? to;
     if (from === to) continue;
-    const found = switches.get(`${from} ${to}`) ?? { from, to, nodes: [] };
+    const found = switches.getOrInsertComputed(`${from} ${to}`, () => ({ from, to, nodes: [] }));
     found.nodes.push(node);
-    switches.set(`${from} ${to}`, found);
   }
   return [...switches.values()].flatMap(({ from, to, nodes }) => idChangeFindings(farm, from, to, nodes));
 }

@@ -17,9 +17,8 @@ export async function managedFileFindings({
   const byMessage = new Map<string, { readonly hint: string; readonly names: string[] }>();
   for (const { name } of nodes) {
     for (const { message, hint } of readNotices(directory, name)) {
-      const known = byMessage.get(message) ?? { hint, names: [] };
+      const known = byMessage.getOrInsertComputed(message, () => ({ hint, names: [] }));
       known.names.push(name);
-      byMessage.set(message, known);
     }
   }
   const ofNodes = [...byMessage].map(

@@ -23,9 +23,8 @@ export function nodeFindings(nodes: readonly NodeStatus[], now: number): readonl
   for (const node of nodes) {
     const problem = problemOf(node, now);
     if (problem === undefined) continue;
-    const group = alike.get(problem.message) ?? { ...problem, nodes: [] };
+    const group = alike.getOrInsertComputed(problem.message, () => ({ ...problem, nodes: [] }));
     group.nodes.push(node.name);
-    alike.set(problem.message, group);
   }
   return [...alike.values()].map((group) => ({
     ...group,

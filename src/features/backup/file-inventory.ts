@@ -1,7 +1,8 @@
 // Lists the shared paths before and after a backup, to detect concurrent changes and record file identities.
 
-import { type BigIntStats, closeSync, lstatSync, openSync, readdirSync } from 'node:fs';
+import { type BigIntStats, lstatSync, readdirSync } from 'node:fs';
 import { unlessError } from '../../base/errors.ts';
+import { openDescriptor } from '../../base/files/descriptor.ts';
 import { comparePaths } from '../../base/files/paths.ts';
 import { readJournal } from '../../base/journal/journal.ts';
 import { encodeEntry, writeAll } from '../../base/journal/lines.ts';
@@ -58,18 +59,14 @@ function* objectsFrom(above: Place, path: string): Iterable<InventoryEntry> {
 }
 
 export function writeInventory(file: string, objects: Iterable<InventoryEntry>): void {
-  const fd = openSync(file, 'w', 0o600);
-  try {
-    let lines: string[] = [];
-    for (const { path, identity, changed } of objects) {
-      if (lines.push(encodeEntry([path, identity, changed])) < linesPerWrite) continue;
-      writeAll(fd, Buffer.from(lines.join('')));
-      lines = [];
-    }
-    writeAll(fd, Buffer.from(lines.join('')));
-  } finally {
-    closeSync(fd);
+  using opened = openDescriptor(file, 'w', 0o600);
+  let lines: string[] = [];
+  for (const { path, identity, changed } of objects) {
+    if (lines.push(encodeEntry([path, identity, changed])) < linesPerWrite) continue;
+    writeAll(opened.fd, Buffer.from(lines.join('')));
+    lines = [];
   }
+  writeAll(opened.fd, Buffer.from(lines.join('')));
 }
 
 const readLine = parser(() => listOf(3, mapped(anything, String)), 'line');

@@ -63,9 +63,8 @@ async function filesIn(
   const files = new Map<string, { readonly farm: string; readonly path: string; readonly times: Set<number> }>();
   for (const { path, snapshot } of found) {
     const { farm, time } = all.find(({ id }) => id === snapshot) ?? { farm: '', time: 0 };
-    const file = files.get(`${farm} ${path}`) ?? { farm, path, times: new Set() };
+    const file = files.getOrInsertComputed(`${farm} ${path}`, () => ({ farm, path, times: new Set() }));
     file.times.add(time);
-    files.set(`${farm} ${path}`, file);
   }
   return [...files.values()].map(({ farm, path, times }) => ({
     farm,

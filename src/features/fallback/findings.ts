@@ -15,9 +15,8 @@ export function failureProblems(records: readonly NodeRecord[], images: ShownIma
     const failure = failureOf(record, images);
     if (failure === undefined) continue;
     const key = JSON.stringify(failure);
-    const group = groups.get(key) ?? { failure, nodes: [] };
+    const group = groups.getOrInsertComputed(key, () => ({ failure, nodes: [] }));
     group.nodes.push(record.node);
-    groups.set(key, group);
   }
   return [...groups.values()].map(({ failure, nodes }) => ({
     check: 'fallback',
@@ -75,7 +74,7 @@ export function heldVersions(directory: string): readonly HeldVersion[] {
   for (const record of readRecords(directory)) {
     if (record.good === undefined) continue;
     const nodes = failureOf(record, images)?.hasFallenBack === true ? fallenBack : others;
-    nodes.set(record.good.version, [...(nodes.get(record.good.version) ?? []), record.node]);
+    nodes.getOrInsert(record.good.version, []).push(record.node);
   }
   const outdated = [...others].filter(([version]) => images.current(imageOf(version)) !== version);
   return [

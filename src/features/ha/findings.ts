@@ -41,8 +41,7 @@ function judge(check: string, output: Output, decide: (text: string) => Verdict)
 /** Returns the attributes of each XML element of this name. */
 function elements(xml: string, tag: string): readonly ReadonlyMap<string, string>[] {
   return [...xml.matchAll(new RegExp(`<${tag} ([^>]*)>`, 'g'))].map(
-    ([, all = '']) =>
-      new Map([...all.matchAll(/([\w-]+)="([^"]*)"/g)].map(([, name = '', value = '']) => [name, value])),
+    ([, all = '']) => new Map(all.matchAll(/([\w-]+)="([^"]*)"/g).map(([, name = '', value = '']) => [name, value])),
   );
 }
 

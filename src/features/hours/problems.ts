@@ -12,9 +12,8 @@ export type Trouble =
 export function hoursProblems(troubles: ReadonlyMap<string, Trouble>): readonly StatusProblem[] {
   const groups = new Map<string, { readonly trouble: Trouble; readonly nodes: string[] }>();
   for (const [node, trouble] of troubles) {
-    const group = groups.get(JSON.stringify(trouble)) ?? { trouble, nodes: [] };
+    const group = groups.getOrInsertComputed(JSON.stringify(trouble), () => ({ trouble, nodes: [] }));
     group.nodes.push(node);
-    groups.set(JSON.stringify(trouble), group);
   }
   return [...groups.values()].map(({ trouble, nodes }) => {
     const names = foldNames(nodes);

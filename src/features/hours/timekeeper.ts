@@ -94,11 +94,10 @@ export class Timekeeper {
       const schedule = scheduleOf(node.profile, timeZone);
       const seen = statuses.get(node.name);
       if (hours === undefined || schedule === undefined || seen === undefined) return [];
-      const time = times.get(name) ?? {
+      const time = times.getOrInsertComputed(name, () => ({
         opening: openingAt(schedule, instant),
         opensSoon: openingAt(schedule, instant + openingSoonMs) !== undefined,
-      };
-      times.set(name, time);
+      }));
       const bootsFarm = bootAction(node) === 'default';
       const { offAfterMs } = hours;
       return { node, situation: { ...time, now: performance.now(), status: seen, bootsFarm, alwaysOn, offAfterMs } };

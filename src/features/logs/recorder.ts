@@ -43,8 +43,7 @@ export class Recorder {
     if (message.source === kernelSource && this.isRepeated(node, message)) return;
     const arrivedAt = this.clock.now();
     const first = { arrivedAt, uptime: message.uptime };
-    const batch: Batch = this.batches.get(node) ?? { limit, texts: [], first, bytes: 0, dropped: 0 };
-    this.batches.set(node, batch);
+    const batch = this.batches.getOrInsertComputed(node, () => ({ limit, texts: [], first, bytes: 0, dropped: 0 }));
     const text = formatMessage(node, arrivedAt, message);
     batch.texts.push(text);
     batch.bytes += Buffer.byteLength(text);
@@ -63,8 +62,7 @@ export class Recorder {
   }
 
   private isRepeated(node: string, { uptime, text }: Message): boolean {
-    const recent = this.recentOfKernel.get(node) ?? new Set();
-    this.recentOfKernel.set(node, recent);
+    const recent = this.recentOfKernel.getOrInsert(node, new Set());
     const key = createHash('sha256').update(`${uptime} ${text.trim()}`).digest('base64');
     if (recent.delete(key)) return true;
     const [oldest = key] = recent.add(key);

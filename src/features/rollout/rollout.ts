@@ -93,8 +93,7 @@ export interface Situation {
 const turnIndexes = new WeakMap<Rollout['turns'], ReadonlyMap<string, Turn>>();
 
 export function turnOf({ turns }: Rollout, node: string): Turn | undefined {
-  const index = turnIndexes.get(turns) ?? new Map(turns.map((turn) => [turn.node, turn]));
-  turnIndexes.set(turns, index);
+  const index = turnIndexes.getOrInsertComputed(turns, () => new Map(turns.map((turn) => [turn.node, turn])));
   return index.get(node);
 }
 

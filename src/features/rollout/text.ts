@@ -49,7 +49,7 @@ export function nodeLines(nodes: readonly NodeProgress[]): readonly string[] {
   const alike = new Map<string, string[]>();
   for (const node of nodes) {
     const text = nodeText(node);
-    alike.set(text, [...(alike.get(text) ?? []), node.name]);
+    alike.getOrInsert(text, []).push(node.name);
   }
   return [...alike].map(([text, names]) => `${foldNames(names)}: ${text}`);
 }

@@ -41,9 +41,8 @@ export function pupilsByClass(users: readonly UserAccount[]): ReadonlyMap<string
   const classes = new Map<string, UserAccount[]>();
   for (const user of users) {
     for (const key of new Set(attendedClasses(user.school).map(classKey))) {
-      const pupils = classes.get(key) ?? [];
+      const pupils = classes.getOrInsert(key, []);
       pupils.push(user);
-      classes.set(key, pupils);
     }
   }
   return classes;

@@ -25,15 +25,12 @@ export class ServerGuard implements Guard {
   private nics: readonly NicGuard[] | undefined;
   private higherTerm: number | undefined;
   private readonly closing = new AbortController();
-  private settle: () => void = () => {};
-  private readonly settled = new Promise<void>((resolve) => {
-    this.settle = resolve;
-  });
+  private readonly settled = Promise.withResolvers<void>();
 
   /** Resolves at once for a farm without a standby. Throws `standby.superseded`. */
   static async start(directory: string, log: Log): Promise<ServerGuard> {
     const guard = new ServerGuard(directory, log);
-    await Promise.race([guard.settled, guard.ended]);
+    await Promise.race([guard.settled.promise, guard.ended]);
     return guard;
   }
 
@@ -62,7 +59,7 @@ export class ServerGuard implements Guard {
     try {
       for (let tick = 0; !signal.aborted; tick++) {
         await this.tick(tick === 0);
-        if (tick >= maxStartTicks || this.nics?.some(({ isMuted }) => isMuted) !== true) this.settle();
+        if (tick >= maxStartTicks || this.nics?.some(({ isMuted }) => isMuted) !== true) this.settled.resolve();
         await delay(tickMs, undefined, { signal }).catch(() => {}); // aborted
       }
     } finally {

@@ -23,7 +23,7 @@ export function commonEntries(
   const added = addedFirmwareIn(entries);
   const isLarge = (name: string): boolean =>
     added.reduce((sum, { module, data }) => sum + (module === name ? data.length : 0), 0) > maxFirmwareBytes;
-  const omitted = new Set([...files.keys()].filter((name) => [name, ...(needs.get(name) ?? [])].some(isLarge)));
+  const omitted = new Set(files.keys().filter((name) => [name, ...(needs.get(name) ?? [])].some(isLarge)));
   if (omitted.size === 0) return undefined;
   const omittedEntries = new Set([...omitted].flatMap((name) => files.get(name) ?? []));
   const lines = pciAliasesIn(entries).flatMap(({ pattern, module }) =>

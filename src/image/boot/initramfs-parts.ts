@@ -1,9 +1,10 @@
 // Splits an initramfs into a base and an archive for each driver, and joins those that one node needs. The kernel
 // unpacks compressed archives that follow each other (early-userspace/buffer-format.rst).
-import { closeSync, existsSync, openSync, readFileSync, readSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, readSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import * as z from 'zod';
 import { FarmError } from '../../base/errors.ts';
+import { openDescriptor } from '../../base/files/descriptor.ts';
 import { afterCpio, type CpioEntry, decodeCpio, encodeCpio } from '../formats/cpio.ts';
 import { moduleName, readModuleIndex } from '../formats/modules.ts';
 import { commonEntries, commonInitramfsFile } from './common-initramfs.ts';
@@ -83,7 +84,7 @@ export async function splitInitramfs(building: string, epoch: number, signal: Ab
   );
   let offset = microcode.length + base.length;
   const index: PartsIndex = { base: { offset: 0, bytes: offset }, modules: {} };
-  const sizes = new Map([...drivers.keys()].map((name, position) => [name, others[position]?.length ?? 0]));
+  const sizes = new Map(drivers.keys().map((name, position) => [name, others[position]?.length ?? 0]));
   for (const name of new Set([...drivers.keys(), ...needs.keys()])) {
     const bytes = sizes.get(name) ?? 0;
     index.modules[name] = { offset, bytes, needs: needs.get(name) ?? [] };
@@ -138,15 +139,11 @@ export function joinInitramfs(directory: string, index: PartsIndex, names: reado
   const all = new Set(names.flatMap((name) => [name, ...(index.modules[name]?.needs ?? [])]));
   const ranges = [index.base, ...[...all].flatMap((name) => index.modules[name] ?? [])];
   const joined = Buffer.alloc(ranges.reduce((sum, { bytes }) => sum + bytes, 0));
-  const fd = openSync(join(directory, partsFile), 'r');
-  try {
-    let at = 0;
-    for (const { offset, bytes } of ranges) {
-      if (readSync(fd, joined, at, bytes, offset) !== bytes) throw damaged(join(directory, partsFile));
-      at += bytes;
-    }
-    return joined;
-  } finally {
-    closeSync(fd);
+  using file = openDescriptor(join(directory, partsFile), 'r');
+  let at = 0;
+  for (const { offset, bytes } of ranges) {
+    if (readSync(file.fd, joined, at, bytes, offset) !== bytes) throw damaged(join(directory, partsFile));
+    at += bytes;
   }
+  return joined;
 }

@@ -1,6 +1,7 @@
 // Chooses the files of an image that a boot reads, from the patterns of images/boot-pack.txt and the image's own.
-import { closeSync, openSync, readFileSync, readSync } from 'node:fs';
+import { readFileSync, readSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path/posix';
+import { openDescriptor } from '../../base/files/descriptor.ts';
 import { globMatches } from '../../vfs/tags/glob.ts';
 import { neededLibraries } from '../formats/elf.ts';
 import type { ManifestEntry } from '../formats/mtree.ts';
@@ -49,15 +50,11 @@ export function filesReadAtBoot(entries: readonly ManifestEntry[], rootDirectory
 }
 
 function librariesOf(path: Buffer): string[] {
-  const fd = openSync(path, 'r');
-  try {
-    return neededLibraries((offset, length) => {
-      const bytes = Buffer.alloc(length);
-      return bytes.subarray(0, readSync(fd, bytes, 0, length, offset));
-    });
-  } finally {
-    closeSync(fd);
-  }
+  using file = openDescriptor(path, 'r');
+  return neededLibraries((offset, length) => {
+    const bytes = Buffer.alloc(length);
+    return bytes.subarray(0, readSync(file.fd, bytes, 0, length, offset));
+  });
 }
 
 /** Follows symlinks within the root. Returns undefined unless the path leads to a regular file. */

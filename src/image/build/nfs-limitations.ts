@@ -61,6 +61,6 @@ export function withoutLabelled(
 ): readonly string[] {
   return lost.filter((path) => {
     const own = attributes.get(path);
-    return own === undefined || [...own.keys()].some((name) => name !== label);
+    return own === undefined || own.keys().some((name) => name !== label);
   });
 }

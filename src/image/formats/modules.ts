@@ -106,9 +106,9 @@ export function readModuleIndex(files: {
     const colon = line.indexOf(':');
     if (colon > 0) needs.set(line.slice(0, colon), splitWords(line.slice(colon + 1)));
   }
-  const helpers = new Map<string, readonly string[]>();
+  const helpers = new Map<string, string[]>();
   const addHelpers = (name: string, names: readonly string[]): void => {
-    helpers.set(moduleName(name), [...(helpers.get(moduleName(name)) ?? []), ...names.map(moduleName)]);
+    helpers.getOrInsert(moduleName(name), []).push(...names.map(moduleName));
   };
   for (const [keyword, name, ...rest] of (files.weakdep ?? '').split('\n').map(splitWords))
     if (keyword === 'weakdep' && name !== undefined) addHelpers(name, rest);
@@ -124,7 +124,7 @@ export function readModuleIndex(files: {
   }
   return {
     needs,
-    paths: new Map([...needs.keys()].map((path) => [moduleName(path), path])),
+    paths: new Map(needs.keys().map((path) => [moduleName(path), path])),
     builtin: new Set(
       files.builtin
         .split('\n')
@@ -138,7 +138,7 @@ export function readModuleIndex(files: {
 
 /** Drops modules whose file is missing, such as dangling `weak-updates` links. */
 export function withoutMissingModules(index: ModuleIndex, isMissing: (path: string) => boolean): ModuleIndex {
-  const lost = new Set([...index.needs.keys()].filter(isMissing));
+  const lost = new Set(index.needs.keys().filter(isMissing));
   if (lost.size === 0) return index;
   const needs = new Map(
     [...index.needs].flatMap(([path, wanted]) =>

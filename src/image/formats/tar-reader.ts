@@ -211,7 +211,7 @@ function readMember(
         ? { major: numeric(header, 329, 8, offset), minor: numeric(header, 337, 8, offset) }
         : { major: 0, minor: 0 },
     attributes,
-    acl: [...records.keys()].some((key) => key.startsWith('SCHILY.acl.')),
+    acl: records.keys().some((key) => key.startsWith('SCHILY.acl.')),
   };
 }
 

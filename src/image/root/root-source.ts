@@ -1,8 +1,9 @@
 // Reads an existing root file system, from a directory or tar file, as a tar stream.
-import { closeSync, lstatSync, openSync, readSync, realpathSync, statSync } from 'node:fs';
+import { lstatSync, readSync, realpathSync, statSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import type { Readable } from 'node:stream';
 import { errorMessage, FarmError, hasCode } from '../../base/errors.ts';
+import { openDescriptor } from '../../base/files/descriptor.ts';
 import { failureOf, startProgram } from '../../base/processes.ts';
 import { isSystemError } from '../failure.ts';
 import { detectCompression, magicBytes } from './decompress.ts';
@@ -176,10 +177,6 @@ export async function readProgramTar<T>(
 
 function readMagic(path: string): Buffer {
   const start = Buffer.alloc(magicBytes);
-  const fd = openSync(path, 'r');
-  try {
-    return start.subarray(0, readSync(fd, start));
-  } finally {
-    closeSync(fd);
-  }
+  using file = openDescriptor(path, 'r');
+  return start.subarray(0, readSync(file.fd, start));
 }

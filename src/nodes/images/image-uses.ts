@@ -38,9 +38,8 @@ export function imageUses(
   const on = new Set(nodes.filter(({ stage }) => stage !== 'off' && stage !== 'silent').map(({ name }) => name));
   const uses = new Map<ImageVersion, VersionUses & { running: string[]; written: string[] }>();
   for (const [node, version] of recorded) {
-    const use = uses.get(version) ?? { running: [], written: [] };
+    const use = uses.getOrInsertComputed(version, () => ({ running: [], written: [] }));
     (on.has(node) ? use.running : use.written).push(node);
-    uses.set(version, use);
   }
   for (const { version, reason, isSpare, bootedBy = [] } of held) {
     const use = uses.get(version) ?? { running: [], written: [] };

@@ -16,8 +16,10 @@ export class Settings {
   }
 
   at(key: string): Settings {
-    const child = this.children.get(key) ?? new Settings(this.layers.filter(isFields).map((layer) => layer[key]));
-    this.children.set(key, child);
+    const child = this.children.getOrInsertComputed(
+      key,
+      () => new Settings(this.layers.filter(isFields).map((layer) => layer[key])),
+    );
     return child;
   }
 

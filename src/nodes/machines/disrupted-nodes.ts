@@ -63,7 +63,7 @@ export class DisruptedNodes {
   private follow(farm: Farm): void {
     this.forgetRestarted();
     // A node that was renamed is listed under its old name.
-    const listed = new Set([...this.entries.values()].map(({ node }) => node.address));
+    const listed = new Set(this.entries.values().map(({ node }) => node.address));
     const running = this.farm.nodes.filter((node) => {
       const machine = this.machineOf(node);
       const isNew = !this.entries.has(node.name) && !listed.has(node.address);
@@ -72,7 +72,7 @@ export class DisruptedNodes {
       return isNew && hasBooted(machine) && !isSilent(machine, this.clock.now());
     });
     this.farm = farm;
-    this.judge([...[...this.entries.values()].map(({ node }) => node), ...running]);
+    this.judge([...this.entries.values().map(({ node }) => node), ...running]);
   }
 
   private judge(nodes: readonly Node[]): void {

@@ -76,7 +76,7 @@ export class FirmwareBoots {
     if (turns === undefined) return now - seen < maxPauseMs;
     const turn = turns.get(option);
     if (turn !== undefined) return now - turn.last < maxPauseMs && now - turn.first < maxTurnMs;
-    return !this.resumed.has(node.name) || [...turns.values()].some(({ last }) => now - last < maxPauseMs);
+    return !this.resumed.has(node.name) || turns.values().some(({ last }) => now - last < maxPauseMs);
   }
 
   /** Returns when the journal last recorded a one-shot `local` as served; undefined if none is under way. */

@@ -18,7 +18,10 @@ export function statusChanges(before: FarmStatus | undefined, after: FarmStatus)
   const present = new Set(after.nodes.map(({ name }) => name));
   return [
     ...after.nodes.flatMap((node) => changeOf(known.get(node.name), node)),
-    ...[...known.keys()].filter((name) => !present.has(name)).map((node) => ({ node, stage: 'gone' }) as const),
+    ...known
+      .keys()
+      .filter((name) => !present.has(name))
+      .map((node) => ({ node, stage: 'gone' }) as const),
     ...after.unknown
       .filter(({ mac }) => !seen.has(mac))
       .map(({ mac, detail }) => ({ node: mac, stage: 'unknown', ...detailed(detail) }) as const),

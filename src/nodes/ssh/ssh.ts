@@ -164,7 +164,7 @@ export function foldOutputs(outputs: readonly NodeOutput[]): readonly FoldedOutp
     const of = (wanted: Stream): readonly string[] =>
       output.lines.flatMap(({ stream, text }) => (stream === wanted ? [text] : []));
     const key = JSON.stringify([output.status, of('stdout'), of('stderr')]);
-    groups.set(key, [...(groups.get(key) ?? []), output]);
+    groups.getOrInsert(key, []).push(output);
   }
   return [...groups.values()].flatMap((group) => {
     const [first] = group;

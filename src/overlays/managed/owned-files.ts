@@ -78,7 +78,7 @@ async function accountTest({ directory, users, groups }: Accounts): Promise<(nam
   // Few NFS processes ever get here, and the others need no memory for zod.
   const { GivenIds } = await import('../../config/edit/history/given-ids.ts');
   const { holders, gids } = new GivenIds(directory);
-  const accounts = [...users, ...[...holders.values()].map(({ login, uid }) => ({ name: login, uid }))];
+  const accounts = [...users, ...holders.values().map(({ login, uid }) => ({ name: login, uid }))];
   const ofUsers = new Set(accounts.flatMap(({ name, uid }) => [name, String(uid)]));
   const ofGroups = new Set([...groups.flatMap(({ name, gid }) => [name, String(gid)]), ...[...gids].map(String)]);
   return (name) => {

@@ -78,7 +78,7 @@ export class LockTable<Callback> {
   }
 
   hasPendingGrant(client: Ipv4): boolean {
-    return [...this.files.values()].some(({ grants }) => grants.some(({ waiter }) => waiter.owner.client === client));
+    return this.files.values().some(({ grants }) => grants.some(({ waiter }) => waiter.owner.client === client));
   }
 
   /**
@@ -89,8 +89,11 @@ export class LockTable<Callback> {
     request: LockRequest,
     callback?: Callback,
   ): { readonly outcome: LockOutcome; readonly grants: readonly Grant<Callback>[] } {
-    const file = this.files.get(request.file) ?? { locks: new HeldLocks(), waiting: [], grants: [] };
-    this.files.set(request.file, file);
+    const file = this.files.getOrInsertComputed(request.file, () => ({
+      locks: new HeldLocks(),
+      waiting: [],
+      grants: [],
+    }));
     this.confirmOverlapping(file, request);
     const outcome = this.tryLock(file, request, callback);
     // A downgrade from exclusive to shared may unblock waiters.

@@ -34,14 +34,8 @@ export class Receiver {
   private bufferedBytes = 0;
   private unwrittenBytes = 0;
   private written: Promise<void> = Promise.resolve();
-  private resolveResult: (outcome: UploadOutcome) => void = () => {};
-  private resolveClosing: () => void = () => {};
-  private readonly result = new Promise<UploadOutcome>((resolve) => {
-    this.resolveResult = resolve;
-  });
-  private readonly closing = new Promise<void>((resolve) => {
-    this.resolveClosing = resolve;
-  });
+  private readonly result = Promise.withResolvers<UploadOutcome>();
+  private readonly closing = Promise.withResolvers<void>();
 
   constructor(options: ReceiverOptions) {
     this.options = options;
@@ -92,10 +86,10 @@ export class Receiver {
           this.timer.start(effect.after);
           break;
         case 'outcome':
-          this.resolveResult(effect.outcome);
+          this.result.resolve(effect.outcome);
           break;
         case 'close':
-          this.resolveClosing();
+          this.closing.resolve();
           break;
       }
     }
@@ -125,7 +119,7 @@ export class Receiver {
   }
 
   private async finish(): Promise<{ outcome: UploadOutcome; reception: UploadState }> {
-    const outcome = await this.result;
+    const outcome = await this.result.promise;
     if (outcome.kind === 'done') return { outcome, reception: this.reception };
     await this.written.catch(() => {}); // already reported, or irrelevant since the file is discarded
     try {
@@ -140,7 +134,7 @@ export class Receiver {
   }
 
   private async closeSocket(): Promise<void> {
-    await this.closing;
+    await this.closing.promise;
     this.timer.stop();
     await this.options.endpoint.close();
   }

@@ -47,10 +47,7 @@ export class Sender {
    * timeout.
    */
   private socketError: string | undefined;
-  private resolveOutcome: (outcome: TransferOutcome) => void = () => {};
-  private readonly outcome = new Promise<TransferOutcome>((resolve) => {
-    this.resolveOutcome = resolve;
-  });
+  private readonly outcome = Promise.withResolvers<TransferOutcome>();
   /** Created once per transfer, because the pacer identifies senders by function reference. */
   private readonly pacedSend = (): number => this.sendBlock();
 
@@ -124,7 +121,7 @@ export class Sender {
           this.lastBlock = 0;
           this.burstEnd = 0;
           clearTimeout(this.burstTimer);
-          this.resolveOutcome(effect.outcome);
+          this.outcome.resolve(effect.outcome);
           break;
       }
     }
@@ -167,7 +164,7 @@ export class Sender {
   }
 
   private async finish(): Promise<{ outcome: TransferOutcome; transfer: Transfer }> {
-    const outcome = await this.outcome;
+    const outcome = await this.outcome.promise;
     this.timer.stop();
     await this.options.endpoint.close();
     await this.options.file.close().catch((error: unknown) => {

@@ -70,7 +70,7 @@ function waitsForFlushes({ flushes, flushMs, waitingMs, writtenBytes }: PathLoad
 }
 
 function callsOf({ paths }: LoadSample): number {
-  return [...paths.values()].reduce((sum, { calls }) => sum + calls, 0);
+  return paths.values().reduce((sum, { calls }) => sum + calls, 0);
 }
 
 export function addSamples(a: LoadSample, b: LoadSample): LoadSample {

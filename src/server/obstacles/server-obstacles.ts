@@ -74,9 +74,8 @@ export class ServerObstacles {
 function problemsOf(obstacles: readonly Obstacle[]): readonly StatusProblem[] {
   const alike = new Map<string, { readonly first: Obstacle; readonly nodes: Set<string> }>();
   for (const obstacle of obstacles) {
-    const group = alike.get(obstacle.message) ?? { first: obstacle, nodes: new Set() };
+    const group = alike.getOrInsertComputed(obstacle.message, () => ({ first: obstacle, nodes: new Set() }));
     if (obstacle.node !== undefined) group.nodes.add(obstacle.node);
-    alike.set(obstacle.message, group);
   }
   return [...alike.values()].map(({ first: { check, message, hint }, nodes }) => ({
     check,

@@ -51,9 +51,8 @@ export class TagIndex<Entry> {
     const tagged = parseTaggedName(name);
     if (tagged !== undefined) {
       this.versions ??= new Map();
-      const versions = this.versions.get(tagged.plain) ?? new Versions();
+      const versions = this.versions.getOrInsertComputed(tagged.plain, () => new Versions());
       versions.add(name, tagged.tag);
-      this.versions.set(tagged.plain, versions);
       if (tagged.tag.kind === 'uid' || tagged.tag.kind === 'gid') this.userTags++;
       return;
     }

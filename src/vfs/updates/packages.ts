@@ -134,7 +134,7 @@ class Attribution {
     this.takeEmptied();
     yield* this.takeReferences(files.filter(({ path }) => !taken.has(path) && isSystemPath(path)));
     this.takeEmptied();
-    const firstTrace = [...this.traces.keys()].reduce((one, other) => Math.min(one, other), Number.POSITIVE_INFINITY);
+    const firstTrace = this.traces.keys().reduce((one, other) => Math.min(one, other), Number.POSITIVE_INFINITY);
     const mayBeOfScript = (edit: Edit) =>
       isSystemPath(edit.path) && (this.objectAt(edit)?.ctime.seconds ?? firstTrace) >= firstTrace - scriptSeconds;
     const doubtful = files.filter(

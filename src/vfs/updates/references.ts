@@ -45,7 +45,7 @@ export class References {
     this.root = root;
     this.taken = taken;
     for (const { name, path } of changed.filter((edit) => /\.so(\.|$)/.test(edit.name)))
-      this.librariesByName.set(name, [...(this.librariesByName.get(name) ?? []), path]);
+      this.librariesByName.getOrInsert(name, []).push(path);
   }
 
   /** Reads only symlinks, and the files in /etc. */

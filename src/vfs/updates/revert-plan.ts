@@ -79,7 +79,7 @@ export function* planRevert(root: Root, selection: Selection): Steps<Plan> {
   const taken = returning(steps);
   return {
     steps,
-    needsBoot: packages !== undefined || [...steps.keys()].some(isAccountFile),
+    needsBoot: packages !== undefined || steps.keys().some(isAccountFile),
     forLogins,
     left: packages?.doubtful.filter((path) => !isWithin(path, taken)) ?? [],
     lockout,

@@ -226,7 +226,7 @@ export class Adoptions {
   }
 
   find(id: JobId): AdoptedProcess | undefined {
-    return [...this.known.values()].find((one) => one.id === id);
+    return this.known.values().find((one) => one.id === id);
   }
 
   lock(pid: number, locked: boolean): void {

@@ -78,7 +78,7 @@ export class Candidates {
     if (isOn && isBusy) this.scanner.scanIfDue();
     else this.scanner.forgetAll();
     this.update(isOn && isOverloaded && !isShortOfMemory);
-    return [...this.found.values()].some((found) => this.mayLeaveSoon(found));
+    return this.found.values().some((found) => this.mayLeaveSoon(found));
   }
 
   /** Returns the processes of the latest search that are still here. Those that must stay are load all the same. */

@@ -108,7 +108,7 @@ export class RecentWork {
 /** Linux counts no other system calls. */
 function countReadsAndWrites(pid: number): number {
   const text = ifExists(() => readTextOrEmpty(`/proc/${pid}/io`)) ?? '';
-  return [...text.matchAll(/^sysc[rw]: (\d+)$/gm)].reduce((sum, [, count]) => sum + Number(count), 0);
+  return text.matchAll(/^sysc[rw]: (\d+)$/gm).reduce((sum, [, count]) => sum + Number(count), 0);
 }
 
 function readThreads(pid: number): Sample['threads'] {

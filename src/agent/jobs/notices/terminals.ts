@@ -1,6 +1,7 @@
 // Finds a user's terminals, and writes to them as write(1) does.
-import { closeSync, constants, openSync, readdirSync, readlinkSync, statSync, writeSync } from 'node:fs';
+import { constants, readdirSync, readlinkSync, statSync, writeSync } from 'node:fs';
 import { unlessError } from '../../../base/errors.ts';
+import { openDescriptor } from '../../../base/files/descriptor.ts';
 import { ifExists, numbersIn, statOf } from '../proc/processes.ts';
 
 /** Returns true if the descriptor of that process is a terminal that is still open. */
@@ -26,12 +27,8 @@ export function terminalsOfUser(uid: number): readonly string[] {
 export function writeToTerminal(path: string, text: string): boolean {
   const bytes = Buffer.from(`\n${text}`.replaceAll('\n', '\r\n'));
   const written = unlessError(['ENOENT', 'ENXIO', 'EIO', 'EAGAIN', 'EBUSY'], () => {
-    const terminal = openSync(path, constants.O_WRONLY | constants.O_NOCTTY | constants.O_NONBLOCK);
-    try {
-      return writeSync(terminal, bytes);
-    } finally {
-      closeSync(terminal);
-    }
+    using terminal = openDescriptor(path, constants.O_WRONLY | constants.O_NOCTTY | constants.O_NONBLOCK);
+    return writeSync(terminal.fd, bytes);
   });
   return written === bytes.length;
 }

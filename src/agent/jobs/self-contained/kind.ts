@@ -204,12 +204,12 @@ function serve(
         checkpoint: () => checkpoints.make(id),
       },
     withPid(pid) {
-      const id = [...table.jobs.values()].find(({ spec }) => spec.deputy === pid)?.spec.id;
+      const id = table.jobs.values().find(({ spec }) => spec.deputy === pid)?.spec.id;
       if (id === undefined) return undefined;
       return { send: (to) => tracker.request(id, to), lock: (isLocked) => tracker.lock(id, isLocked) };
     },
     guestWithPid(pid) {
-      const hosted = [...hosting.jobs.values()].find(({ job }) => job.pid === pid);
+      const hosted = hosting.jobs.values().find(({ job }) => job.pid === pid);
       return hosted && { home: hosted.job.spec.home, send: (to) => mover.send(hosted, to) };
     },
     listed: () => [...table.jobs.values()].map(toListedJob),

@@ -75,7 +75,7 @@ function printChanges(plan: UsersPlan, notes: readonly string[], dryRun: boolean
   for (const note of notes) printNotice(note);
   process.stderr.write(changeLines(plan));
   for (const note of [...folderNotes(plan), ...keepFolderNotes(plan, dryRun)]) printNotice(note);
-  const changed = new Set([...plan.changes.keys()].map(({ name }) => name));
+  const changed = new Set(plan.changes.keys().map(({ name }) => name));
   const unchanged = plan.known.filter((name) => !changed.has(name));
   if (unchanged.length > 0) printNotice(`these users exist already, and are unchanged: ${someNames(unchanged)}`);
 }

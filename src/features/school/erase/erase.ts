@@ -101,6 +101,6 @@ export function nodesWithFiles({ directory }: Farm, leavers: readonly Leaver[]):
   const uids = new Set(leavers.map(({ uid }) => uid));
   return privateTrees(directory).filter((node) => {
     const { objects } = readPrivate(privateDirectory(directory, node)).state;
-    return [...objects.values()].some(({ uid }) => uids.has(uid));
+    return Iterator.from(objects.values()).some(({ uid }) => uids.has(uid));
   });
 }

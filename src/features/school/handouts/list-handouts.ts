@@ -21,9 +21,9 @@ interface Copy {
 
 /** `wanted` narrows the teacher's folders. */
 export function listHandouts(lesson: Lesson, wanted: string): Handouts {
-  const byName = new Map<string, readonly Copy[]>();
+  const byName = new Map<string, Copy[]>();
   for (const copy of lesson.pupils.flatMap((pupil) => copiesOf(lesson, pupil)))
-    byName.set(copy.name, [...(byName.get(copy.name) ?? []), copy]);
+    byName.getOrInsert(copy.name, []).push(copy);
   const handedOut = [...byName]
     .map(([name, copies]) => describeHandout(lesson, name, copies))
     .sort((a, b) => b.pupils - a.pupils || b.at - a.at)

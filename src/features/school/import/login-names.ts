@@ -10,7 +10,7 @@ export interface PersonName {
 
 /** Parses letters that are each followed by their transliteration. */
 function alphabet(pairs: string): Readonly<Record<string, string>> {
-  return Object.fromEntries([...pairs.matchAll(/(\S) (\S+)/g)].map(([, letter, latin]) => [letter, latin]));
+  return Object.fromEntries(pairs.matchAll(/(\S) (\S+)/g).map(([, letter, latin]) => [letter, latin]));
 }
 
 /** From ICAO Doc 9303, part 3, for letters where dropping the accent is not enough. */

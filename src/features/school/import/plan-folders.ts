@@ -83,9 +83,8 @@ function claimsOf(
   { ended, kept, listed, placed, parallel, leavers }: FolderOptions,
 ): readonly Claim[] {
   const endedGids = new Set(classes.filter(({ name }) => ended?.has(classKey(name))).map(({ gid }) => gid));
-  const byOwner = new Map<number, readonly Roster[]>();
-  for (const roster of rosters.values())
-    for (const uid of roster.owners) byOwner.set(uid, [...(byOwner.get(uid) ?? []), roster]);
+  const byOwner = new Map<number, Roster[]>();
+  for (const roster of rosters.values()) for (const uid of roster.owners) byOwner.getOrInsert(uid, []).push(roster);
   return classes.flatMap((next) => {
     const { name, gid, pupils } = next;
     const own = gid === undefined ? undefined : rosters.get(gid);

@@ -17,7 +17,7 @@ export function withRoles(
   classes: readonly SchoolClass[],
   answers: ReadonlyMap<string, string> = new Map(),
 ): readonly Person[] {
-  const stray = [...answers.keys()].find((place) => !people.some((person) => person.place === place));
+  const stray = answers.keys().find((place) => !people.some((person) => person.place === place));
   if (stray !== undefined)
     throw new FarmError(
       'usage',

@@ -59,9 +59,8 @@ function entriesOf(
       entry = { place, values: new Map() };
       entries.push(entry);
     }
-    const values = entry.values.get(name.toLowerCase()) ?? [];
+    const values = entry.values.getOrInsert(name.toLowerCase(), []);
     values.push(mark === ':' ? Buffer.from(value, 'base64').toString() : value);
-    entry.values.set(name.toLowerCase(), values);
   }
   return { entries, damaged };
 }

@@ -35,9 +35,8 @@ export function importLeases(text: string, source: string, isFarmAddress: IsFarm
     const lease = leaseOf(list, line.trim(), `${source}:${index + 1}`);
     if (lease === undefined) continue;
     const key = lease.mac?.toLowerCase() ?? lease.clientId ?? lease.place;
-    const leases = byMachine.get(key) ?? [];
+    const leases = byMachine.getOrInsert(key, []);
     leases.push(lease);
-    byMachine.set(key, leases);
   }
   for (const leases of byMachine.values()) addMachine(list, leases, isFarmAddress);
   return list;

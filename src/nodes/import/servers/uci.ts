@@ -34,8 +34,7 @@ function shownSections(statements: readonly Statement[], source: string, wanted:
     if (inPackage !== wanted) continue;
     // A part of the output, such as grep selects, may lack the line with the section's type.
     const type = option === undefined ? first : (/^@([\w-]+)/.exec(name)?.[1] ?? '');
-    const section = sections.get(name) ?? { type, line, values: new Map() };
-    sections.set(name, section);
+    const section = sections.getOrInsertComputed(name, () => ({ type, line, values: new Map() }));
     if (option !== undefined) section.values.set(option, [first, ...words.slice(1)]);
   }
   return [...sections.values()];

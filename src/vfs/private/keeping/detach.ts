@@ -70,7 +70,7 @@ export function* filesToDetach(root: Root, next: Base): Steps<FilesToDetach> {
     const { id = firstPrivateId } = edit;
     const isChangedFile = state.objects.kind(id) !== 'directory' && isChanged(state.objects.get(id));
     if (isChangedFile || (state.objects.kind(id) !== 'directory' && !isInPlace(edit)))
-      names.set(id, [...(names.get(id) ?? []), edit]);
+      names.getOrInsert(id, []).push(edit);
     if (!suspects.has(id) || isSillyName(edit.name)) return;
     const isWritten = typeof state.objects.get(id)?.content === 'number';
     const wouldChange = !isInPlace(edit) && !isWritten && differing.has(id);

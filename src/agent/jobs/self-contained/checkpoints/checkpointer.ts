@@ -64,7 +64,7 @@ export function createCheckpointer(
   async function make(hosted: HostedJob): Promise<CheckpointSummary> {
     if (hosted.goingTo !== undefined)
       throw new FarmError('job.moving', `it is on its way to node ${hosted.goingTo}`, 'try again in a second');
-    if ([...jobs.values()].some(({ checkpoint }) => checkpoint.isBusy)) {
+    if (jobs.values().some(({ checkpoint }) => checkpoint.isBusy)) {
       throw new FarmError(
         'checkpoint.busy',
         `node ${self} is making a checkpoint already`,

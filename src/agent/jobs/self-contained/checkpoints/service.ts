@@ -59,7 +59,7 @@ export function startCheckpoints(
 
   /** Avoids mounting the store if checkpoints are unused. */
   async function sweep(): Promise<void> {
-    if (isStoreUsed || [...table.jobs.values()].some(({ checkpoint }) => checkpoint !== undefined))
+    if (isStoreUsed || table.jobs.values().some(({ checkpoint }) => checkpoint !== undefined))
       await sweeper(node, store, isOwn)();
   }
 

@@ -1,8 +1,9 @@
 // Repairs the start of each process's code after a migration. CRIU briefly overwrites the start of the first executable
 // mapping to make system calls (compel_execute_syscall), also after it has spliced that page into the page server's
 // socket. The socket holds the page itself, so its reader may get CRIU's breakpoints in place of the program's code.
-import { closeSync, openSync, readSync, writeSync } from 'node:fs';
+import { readSync, writeSync } from 'node:fs';
 import { FarmError } from '../../../../base/errors.ts';
+import { openDescriptor } from '../../../../base/files/descriptor.ts';
 import { integerIn, objectParser, textMatching } from '../../../../base/json/schemas.ts';
 import { innerPidOf, readTextOrEmpty } from '../../proc/processes.ts';
 
@@ -41,12 +42,8 @@ function readHex(memory: number, address: number): string {
 function atCodeStart<Value>(pid: number, act: (memory: number, address: number) => Value): Value {
   const start = /^([0-9a-f]+)-\S+ ..x/m.exec(readTextOrEmpty(`/proc/${pid}/maps`))?.[1];
   if (start === undefined) throw killedError();
-  const memory = openSync(`/proc/${pid}/mem`, 'r+');
-  try {
-    return act(memory, Number.parseInt(start, 16));
-  } finally {
-    closeSync(memory);
-  }
+  using memory = openDescriptor(`/proc/${pid}/mem`, 'r+');
+  return act(memory.fd, Number.parseInt(start, 16));
 }
 
 function killedError(): FarmError {

@@ -57,7 +57,7 @@ async function processFacts(pid: number, isAtHome: boolean): Promise<ProcessFact
 
 /** Returns the unique paths in proc_pid_maps(5). */
 export function mappedFiles(maps: string): readonly string[] {
-  return [...new Set([...maps.matchAll(/^\S+ \S+ \S+ \S+ \d+ +(\/.*)$/gm)].map(([, path = '']) => path))];
+  return [...new Set(maps.matchAll(/^\S+ \S+ \S+ \S+ \d+ +(\/.*)$/gm).map(([, path = '']) => path))];
 }
 
 /** Returns the locks that must be visible on the home node. */

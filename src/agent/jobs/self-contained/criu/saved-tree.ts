@@ -59,7 +59,7 @@ export async function restoreTree(
   const isRestored = (pid: number): boolean => pids.includes(innerPidOf(pid));
   const now = readClocks();
   const offsets = (['monotonic', 'boottime'] as const).map((name) => `${name} ${clocks[name] + 1 - now[name]} 0\n`);
-  const handle = await open(images);
+  await using handle = await open(images);
   try {
     return await launch(places, spec, slot, ends, {
       main: shellProgram(restoreMain),
@@ -76,7 +76,5 @@ export async function restoreTree(
   } catch (error) {
     const log = errorMessage(error).replaceAll('Error (', '\nError (');
     throw findRootError(log) === undefined ? error : criuError('job.unrestorable', 'restored', log);
-  } finally {
-    await handle.close();
   }
 }

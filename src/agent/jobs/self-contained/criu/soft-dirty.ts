@@ -57,25 +57,21 @@ export function countDirtyPages(pagemap: Uint8Array): number {
 export async function dirtyBytesOf(pid: number): Promise<number> {
   try {
     const regions = parseRegions(await readFile(`/proc/${pid}/smaps`, 'latin1'));
-    const pagemap = await open(`/proc/${pid}/pagemap`);
-    try {
-      let bytes = 0;
-      const chunk = new Uint8Array(chunkBytes);
-      for (const { from, to, anonymous } of regions) {
-        if (to - from > sparse.bytes && to - from > sparse.times * anonymous) {
-          bytes += anonymous;
-          continue;
-        }
-        const end = (to / pageBytes) * entryBytes;
-        for (let at = (from / pageBytes) * entryBytes; at < end; at += chunkBytes) {
-          const { bytesRead } = await pagemap.read(chunk, 0, Math.min(chunkBytes, end - at), at);
-          bytes += countDirtyPages(chunk.subarray(0, bytesRead)) * pageBytes;
-        }
+    await using pagemap = await open(`/proc/${pid}/pagemap`);
+    let bytes = 0;
+    const chunk = new Uint8Array(chunkBytes);
+    for (const { from, to, anonymous } of regions) {
+      if (to - from > sparse.bytes && to - from > sparse.times * anonymous) {
+        bytes += anonymous;
+        continue;
       }
-      return bytes;
-    } finally {
-      await pagemap.close();
+      const end = (to / pageBytes) * entryBytes;
+      for (let at = (from / pageBytes) * entryBytes; at < end; at += chunkBytes) {
+        const { bytesRead } = await pagemap.read(chunk, 0, Math.min(chunkBytes, end - at), at);
+        bytes += countDirtyPages(chunk.subarray(0, bytesRead)) * pageBytes;
+      }
     }
+    return bytes;
   } catch (error) {
     if (hasCode(error, ['ENOENT', 'ESRCH'])) return 0;
     throw error;

@@ -139,7 +139,7 @@ export class MosrunProcesses {
     this.home.mosruns.set(id, mosrun);
     const left = this.home.table.left(id);
     if (left !== undefined) mosrun.streams?.restoreState(left);
-    const known = [...this.home.table.jobs.keys()].find((old) => isOfSameProcess(old, id));
+    const known = this.home.table.jobs.keys().find((old) => isOfSameProcess(old, id));
     if (known === undefined)
       await startMosrunJob(this.node, fresh, { ...this.options, table: this.home.table }, () => this.isStopped);
     else if (known !== id) {

@@ -57,7 +57,7 @@ export function createStatusReporter(
       if (hosted.lastReport?.text === text && now() - hosted.lastReport.at < maxReportIntervalMs) continue;
       hosted.lastReport = { text, at: now() };
       const { home } = hosted.job.spec;
-      news.set(home, [...(news.get(home) ?? []), one]);
+      news.getOrInsert(home, []).push(one);
     }
     await Promise.all([...news].map(([home, all]) => reportToHome(home, all)));
   };

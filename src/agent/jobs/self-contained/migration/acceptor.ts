@@ -84,7 +84,7 @@ export function acceptMigrations(
 
   return {
     isStarting: (from: number): boolean => starting.has(from),
-    has: (id: JobId): boolean => [...arrivals.values()].some(({ header }) => header.spec.id === id),
+    has: (id: JobId): boolean => arrivals.values().some(({ header }) => header.spec.id === id),
     /** Applies the handshake's decision. */
     end(from: number, how: 'run' | 'drop'): void {
       const arrival = arrivals.get(from);

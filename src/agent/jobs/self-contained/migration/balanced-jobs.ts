@@ -68,8 +68,8 @@ export function joinBalancer(node: ThisNode, hosting: Hosting, balancer: Balance
     const isSeated = options.isSeated();
     if (isSeated || wasSeated) {
       const staying = hosting.guests().filter(({ goingTo, checkpoint }) => goingTo === undefined && !checkpoint.isBusy);
-      const isCriuAtWork = isMoving() || [...jobs.values()].some(({ checkpoint }) => checkpoint.isBusy);
-      const isOwnAtWork = [...jobs.values()].some(({ job, cpu }) => job.spec.home === self && cpu >= minActiveCpus);
+      const isCriuAtWork = isMoving() || jobs.values().some(({ checkpoint }) => checkpoint.isBusy);
+      const isOwnAtWork = jobs.values().some(({ job, cpu }) => job.spec.home === self && cpu >= minActiveCpus);
       hosting.engine.setLowPriority?.(isSeated && staying.length > 0 && !isCriuAtWork && !isOwnAtWork);
       for (const { job } of staying) job.setLowPriority(isSeated);
     }

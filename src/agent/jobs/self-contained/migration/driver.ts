@@ -93,7 +93,7 @@ export class MigrationDriver {
   }
 
   holds(id: JobId): JobPresence {
-    if ([...this.moves.outgoing.values()].some(({ state, offered }) => state === 'given' && offered.job.id === id))
+    if (this.moves.outgoing.values().some(({ state, offered }) => state === 'given' && offered.job.id === id))
       return 'stands';
     const here = this.hosting.holds(id);
     return here === 'none' && this.incoming.has(id) ? 'stands' : here;

@@ -58,10 +58,7 @@ function attach(
   { link, log, notifyKilled, isStopped }: AttachOptions,
 ): AttachedStreams {
   const { spec } = job;
-  let markFinished = (): void => {};
-  const over = new Promise<void>((resolve) => {
-    markFinished = resolve;
-  });
+  const { promise: over, resolve: markFinished } = Promise.withResolvers<void>();
   const streams: JobStreams = new JobStreams(job, from, (at) => ({
     sends: { output: at.output, errors: at.errors, events: at.events ?? 0 },
     again: (spec.life ?? 0) > 0 ? { output: 'repeats', errors: 'repeats', events: 'follows' } : {},
