@@ -221,7 +221,7 @@ export class Wiring {
     const problems = [
       ...this.obstacles.problems(reader),
       ...this.state.disrupted.problems(),
-      ...outdatedAgentProblems(nodes),
+      ...outdatedAgentProblems(nodes, outdated.length > 0),
       ...this.ramRoots.problems(),
       ...outdated.map((image) => outdatedImageProblem(live.published.farm, image, this.lendsNode)),
       ...(seen.problems ?? []),

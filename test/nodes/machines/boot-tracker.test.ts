@@ -76,13 +76,14 @@ describe('agents with another protocol', () => {
   it.each([unnumbered, { ...idleReport, protocol: agentProtocol + 1 }])('are up, and named for a restart', (report) => {
     const { nodes } = statusAfter(report);
     expect(nodes).toMatchObject([{ stage: 'up' }]);
-    expect(outdatedAgentProblems(nodes)).toMatchObject([
+    expect(outdatedAgentProblems(nodes, false)).toMatchObject([
       { reason: expect.stringMatching(/^n1: must be restarted/), hint: 'run: farm power restart n1 --when-idle' },
     ]);
+    expect(outdatedAgentProblems(nodes, true)[0]?.hint).toContain('farm image update && farm power restart n1');
   });
 
   it('are not named once they shut down, or have been replaced', () => {
     for (const report of [{ ...unnumbered, stage: 'leaving' }, idleReport])
-      expect(outdatedAgentProblems(statusAfter(report).nodes)).toEqual([]);
+      expect(outdatedAgentProblems(statusAfter(report).nodes, false)).toEqual([]);
   });
 });
