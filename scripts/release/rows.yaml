@@ -76,11 +76,8 @@ test/long/together.test.ts: { load: alone, measured: 8 }
 test/long/torture.test.ts: { load: multi, measured: 24.8, shares: small-saved-nodes }
 test/long/unattended.test.ts: { load: multi, measured: 19.5 }
 test/long/unplugged-pc.test.ts: { load: light, measured: 2.9 }
-test/long/upgrade-open-files.test.ts: { load: multi, measured: 10.5, shares: release-0.4.0 }
-test/long/upgrade-package.test.ts: { load: single, estimated: 3, shares: release-0.4.0 }
-test/long/upgrade-previous.test.ts: { load: multi, measured: 19.8 }
-test/long/upgrade-sealed.test.ts: { load: multi, measured: 7.7 }
-test/long/upgrade.test.ts: { load: multi, measured: 17 }
+test/long/upgrade-package.test.ts: { load: single, estimated: 3, shares: last-release }
+test/long/upgrade.test.ts: { load: multi, estimated: 14, shares: last-release }
 test/long/weekly-rebuild.test.ts: { load: single, measured: 1.2 }
 test/long/which-way.test.ts: { load: alone, measured: 7.2 }
 test/long/whole-medium.test.ts: { load: multi, measured: 1.2 }

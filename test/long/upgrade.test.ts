@@ -1,91 +1,82 @@
-// Upgrades a running farm from 0.2.0, built from git, as docs/server/upgrading.md and the changelog say. Needs root.
-
+// Upgrades a running farm from the last release, built from git, by the steps of docs/server/upgrading.md. Needs root.
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { FindingJson } from '../../src/doctor/finding.ts';
-import type { JobOverview } from '../../src/nodes/jobs/messages.ts';
-import { earlierNode } from '../support/released-package.ts';
+import manifest from '../../package.json' with { type: 'json' };
+import { fetchStatus } from '../../src/cli/farm-status.ts';
+import { waitForNodes } from '../support/farm-under-test.ts';
+import { OpenFiles } from './upgrade/open-files.ts';
 import { ReleasedLab } from './upgrade/released-lab.ts';
 
-const names = ['n1', 'n2', 'n3'];
-const lab = new ReleasedLab('50022bf', names, await earlierNode());
-const { farm, farmJson, on, reboot, versionsInCluster } = lab;
-const patiently = { timeout: 600_000, interval: 2000 };
+const previous = '0.6.0';
+const current = manifest.version;
+const names = ['n1', 'n2'];
+const lab = new ReleasedLab('306e3e85', names);
+const files = new OpenFiles(lab);
+const { doctor, farm, on } = lab;
+const patiently = { timeout: 400_000, interval: 2000 };
 
-const counting = 'sh -c "i=0; until [ -e /run/counted ]; do i=\\$((i+1)); echo \\$i; sleep 0.5; done"';
+/** Returns the server's advice about the nodes that must be restarted. */
+async function restartAdvice() {
+  const { problems = [] } = await fetchStatus(lab.directory);
+  return problems.find(({ reason }) => reason.includes('must be restarted'));
+}
 
-describe('an upgrade in place', { timeout: 1_800_000 }, () => {
-  let job: string;
+async function upgradeFindings(): Promise<readonly string[]> {
+  return (await doctor()).filter(({ check }) => check === 'upgrade').map(({ says }) => says);
+}
 
-  const jobs = (): JobOverview['jobs'] => farmJson('job', 'list').jobs;
-  const imageFindings = (): readonly FindingJson[] =>
-    farmJson('doctor').filter(({ check, state }: FindingJson) => check.startsWith('image') && state !== 'ok');
-
-  async function countsOn(node: number): Promise<void> {
-    await expect.poll(jobs, patiently).toMatchObject([{ node, state: 'running' }]);
-    await on('n1', 'N=$(wc -l </run/count); until [ $(wc -l </run/count) -gt $((N + 3)) ]; do sleep 1; done');
-  }
-
+describe(`an upgrade from ${previous}`, { timeout: 1_800_000 }, () => {
   beforeAll(() => lab.start(), 1_800_000);
   afterAll(() => lab.down());
 
-  it('begins with open files, a moved job and a checkpoint', async () => {
-    expect(await versionsInCluster()).toEqual(['0.1.0', '0.1.0', '0.1.0']);
-    for (const node of names) await on(node, `exec 7>/home/${node} 8>/srv/own; flock 7; echo old >&7; echo old >&8`);
-    await on('n1', `mosrun -L -A 30 -3 ${counting} >/run/count 7>&- 8>&- & P=$!`);
-    await countsOn(3);
-    job = jobs()[0]?.id ?? '';
-    expect(farm('job', 'checkpoint', job)).toContain('checkpoint 1');
+  it('begins with open files, a lock, and a writer on each node, of which one has moved', async () => {
+    expect(await lab.versionsInCluster()).toEqual([previous, previous]);
+    await files.open();
+    await files.expectToWork('old');
   });
 
-  it('keeps files, locks and the job', async () => {
+  it('asks for a restart of the server', async () => {
     lab.installCurrent();
-    await lab.restartServer('SIGTERM');
-    expect(await versionsInCluster(Date.now())).toEqual(['0.1.0', '0.1.0', '0.1.0']);
-    for (const node of names) {
-      const write = 'echo new >&7; echo new >&8; sync; echo 3 >/proc/sys/vm/drop_caches';
-      expect(await on(node, `${write}; cat /home/${node} /srv/own`)).toBe('old\nnew\nold\nnew');
-    }
-    expect(await on('n2', 'flock -n /home/n1 echo free || echo held')).toBe('held');
-    await countsOn(3);
+    expect(await upgradeFindings()).toContain(`farm ${current} is installed, but the running server is ${previous}`);
   });
 
-  it('boots the old image with the new agent, and says how to renew it', async () => {
-    await reboot('n2');
-    expect(await versionsInCluster()).toEqual(['0.1.0', '0.7.0', '0.1.0']);
-    expect(imageFindings()).toContainEqual(
-      expect.objectContaining({ remedy: expect.stringContaining('farm image build debian-13') }),
-    );
+  it('keeps them all under the new server, which names the nodes to restart', async () => {
+    await lab.restartServer();
+    expect(await lab.versionsInCluster(Date.now())).toEqual([previous, previous]);
+    await files.expectToWork('server');
+    expect(await restartAdvice()).toMatchObject({ nodes: names, hint: expect.stringContaining('farm image update') });
+    expect((await doctor()).map(({ says }) => says)).toContainEqual(expect.stringContaining('must be restarted'));
   });
 
-  it("restores an old agent's checkpoint on a new one, and moves the job between both", async () => {
-    expect(farm('job', 'restart', job, '--node', 'n2')).toBe(`job ${job} restarted on n2\n`);
-    await countsOn(2);
-    for (const node of [3, 2]) {
-      await on('n1', `migrate $P ${node}`);
-      await countsOn(node);
-    }
+  it('brings the moved writer home when its agent is restarted', async () => {
+    await lab.restartAgent('n1');
+    await expect.poll(() => on('n1', 'cat /hpc/jobs/$P/where || true'), patiently).toBe('0');
+    await files.expectToWork('agent', '0');
+    expect(await restartAdvice()).toMatchObject({ nodes: ['n2'] });
   });
 
-  it('says why a program of a new agent does not go to an old one', async () => {
-    const said = await on('n2', 'awk "BEGIN { for (;;); }" & L=$!; sleep 2; migrate $L 3 2>&1; why $L; kill $L');
-    expect(said).toMatch(/older agent.*process \d+ \(awk\) runs here.*older agent/s);
+  it('ends the writers with every line written once', () => files.endWriters());
+
+  it('updates the image, and restarts the other node by the command that the status gives', async () => {
+    expect(farm('image', 'update')).toMatch(/image debian-13 \w+, based on \w+, is current/);
+    const command = 'farm power restart n2 --when-idle';
+    await expect.poll(restartAdvice, patiently).toMatchObject({ hint: `run: ${command}` });
+    // The command would wait for ever for a node that is in use, whereas this fails.
+    await waitForNodes(lab.directory, ['n2'], ({ agent }) => agent?.uses?.length === 0, 300);
+    await Promise.all([
+      lab.boot('n1', () => on('n1', '(sleep 1; systemctl reboot) &')),
+      lab.boot('n2', () => lab.farmInLab(...command.split(' ').slice(1))),
+    ]);
+    expect(await lab.versionsInCluster(Date.now())).toEqual([current, current]);
+    for (const node of names) await files.expectKept(node);
+    expect(await restartAdvice()).toBeUndefined();
+    expect(await upgradeFindings()).toEqual([]);
   });
 
-  it('ends the job with the right result', async () => {
-    await reboot('n3');
-    expect(await versionsInCluster()).toEqual(['0.1.0', '0.7.0', '0.7.0']);
-    expect(await on('n1', 'touch /run/counted; wait $P; echo $?; seq $(wc -l </run/count) | cmp - /run/count')).toBe(
-      '0',
-    );
-  });
-
-  it("boots a new image with the node's files, and adopts programs", async () => {
-    farm('image', 'build');
-    expect(imageFindings()).toEqual([]);
-    await reboot('n1');
-    expect(await versionsInCluster()).toEqual(['0.7.0', '0.7.0', '0.7.0']);
-    expect(await on('n1', 'cat /srv/own')).toBe('old\nnew');
-    const move = 'nomig awk "BEGIN { for (;;); }" & L=$!; sleep 2; migrate $L 2; cat /hpc/jobs/$L/where; kill $L';
-    expect(await on('n1', move)).toBe('2');
+  it('spreads work again', async () => {
+    const loop = `awk 'BEGIN { do { for (j = 0; j < 700000; j++) s += j } while ((getline < "/run/enough") < 0) }'`;
+    await on('n1', `LOOPS=; for n in 1 2 3; do ${loop} & LOOPS="$LOOPS $!"; done`);
+    const places = async () => (await on('n1', 'cat $(printf "/hpc/jobs/%s/where " $LOOPS)')).split('\n');
+    await expect.poll(places, patiently).toContain('2');
+    expect(await on('n1', 'touch /run/enough; for P in $LOOPS; do wait $P; echo $?; done')).toBe('0\n0\n0');
   });
 });

@@ -4,13 +4,12 @@ import { execFileSync } from 'node:child_process';
 import { chmodSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import { parseDocument } from 'yaml';
 import { itInLongForm } from '../support/long-form.ts';
 import { ciNodeOptions } from '../support/saved-nodes.ts';
 import { startThreeNodes, type ThreeNodes } from '../support/three-nodes.ts';
 import { lockScripts } from './nodes/locks.ts';
-import { examplePrograms, releasedExamplesWork } from './nodes/released-examples.ts';
 
 let three: ThreeNodes;
 const n1 = (line: string, seconds?: number) => three.on('n1', line, seconds);
@@ -77,7 +76,7 @@ syswrite($device, pack("qqSSl", 0, 0, @$_)) or die for [1, 42, 1], [0, 0, 0], [1
 
 beforeAll(async () => {
   three = await startThreeNodes('spreading-test', {
-    files: () => ({ ...files, ...lockScripts, ...examplePrograms }),
+    files: () => ({ ...files, ...lockScripts }),
     ...ciNodeOptions,
   });
   chmodSync(three.home, 0o1777);
@@ -141,8 +140,6 @@ test('a program in a mode 700 home directory closed to root migrates, and writes
   ]);
   expect(statSync(join(home, 'results', 'one'))).toMatchObject({ uid: 1000, gid: 1000 });
 });
-
-describe('the examples in the manual of 0.2.0', () => releasedExamplesWork(() => three));
 
 itInLongForm('a user whose program farm has killed is told at her next login, on any node', async () => {
   const ada = 'setpriv --reuid=1000 --regid=1000 --clear-groups';
@@ -257,7 +254,7 @@ test('agents know which nodes are always on', async () => {
   await expect.poll(logged).toBe('consent.read file=/etc/farm/always-on nodes=1');
 });
 
-test("an agent reports its node's kernel, not the image build host's", async () => {
+test("an agent reports its node's kernel", async () => {
   const [told, real] = (
     await n1('journalctl -u farm-agent -o cat | sed -n "s/^migration.started.* kernel=//p" | tail -n 1; uname -r')
   ).split('\n');

@@ -98,11 +98,10 @@ export function programsOf(
   directory: string,
   program = command,
   args = kernelArgs,
-  node = process.execPath,
 ): { readonly serve: ServeCommand; readonly supervisor: string } {
   return {
     serve: {
-      command: node,
+      command: process.execPath,
       args: [program, '-C', directory, 'serve', '--log-format', 'json', '--kernel-args', args],
     },
     supervisor,
@@ -118,7 +117,6 @@ export async function labOf(
     powerOn,
     tpm = false,
     program,
-    node,
     masksNothing = false,
     router,
   }: {
@@ -128,8 +126,6 @@ export async function labOf(
     readonly tpm?: boolean;
     /** Another `farm` to serve with. */
     readonly program?: string;
-    /** Another Node.js for the server. */
-    readonly node?: string;
     /** Starts the units that a lab leaves out, as a real PC does. */
     readonly masksNothing?: boolean;
     /** Adds a router, whose dnsmasq gets these further options. */
@@ -153,7 +149,7 @@ export async function labOf(
       nodes.flatMap(({ name, mac }) =>
         mac === undefined ? [] : [{ name, mac, memoryMiB, tpm, firmware: 'bios' as const }],
       ),
-    ...programsOf(directory, program, masksNothing ? `${emulationKernelArgs} ${patientDevices}` : kernelArgs, node),
+    ...programsOf(directory, program, masksNothing ? `${emulationKernelArgs} ${patientDevices}` : kernelArgs),
     ...(powerOn === undefined ? {} : { powerOn }),
   });
 }

@@ -43,12 +43,6 @@ export function releasedPackage(commit: string): string {
   });
 }
 
-/** Returns the path of a Node.js for the servers of 0.3.0 and earlier, which do not start on Node.js 26. */
-export async function earlierNode(): Promise<string> {
-  const { installNode } = await import(join(top, 'scripts/other-node.mjs'));
-  return whileLocked(join(top, '.farm', 'node24'), () => join(installNode('24'), 'node'));
-}
-
 /** The program becomes `scratch/prefix/bin/farm`. */
 export function install(scratch: string, tarball: string): void {
   run(scratch, 'npm', 'install', '--global', '--prefix', join(scratch, 'prefix'), '--no-audit', '--no-fund', tarball);

@@ -2,11 +2,9 @@
 import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import type { ReleasedLab } from './released-lab.ts';
+import { forgetCaches, type ReleasedLab } from './released-lab.ts';
 
 const nodes = ['n1', 'n2'];
-
-export const forgetCaches = 'sync; echo 3 >/proc/sys/vm/drop_caches';
 
 /** Descriptors 3 to 7: a shared file, a new one, a changed one of the image, a renamed one and a deleted one. */
 const openFiles = (node: string): string =>
@@ -40,7 +38,7 @@ export class OpenFiles {
   }
 
   /** Appends `word` to each file, reads them all back from the server, and checks the writers and a lock. */
-  async expectToWork(word: string): Promise<void> {
+  async expectToWork(word: string, whereN1Writes = '2'): Promise<void> {
     const { on } = this.lab;
     this.words.push(word);
     for (const node of nodes) {
@@ -55,7 +53,7 @@ export class OpenFiles {
       expect(await on(node, 'cat /run/said; kill -0 $P && echo runs')).toBe('runs');
     }
     expect(await on('n2', 'flock -n /home/n1 echo free || echo held')).toBe('held');
-    expect(await on('n1', 'cat /hpc/jobs/$P/where')).toBe('2');
+    expect(await on('n1', 'cat /hpc/jobs/$P/where')).toBe(whereN1Writes);
   }
 
   /** Expects that each writer has written every line once. */
