@@ -40,7 +40,7 @@ export const longSmokes = [
   'home/run.mjs',
   'home/run.mjs --flush 1,10 --async',
   'deputy/run.mjs --protection --megabytes 32',
-  'cluster/agent.mjs',
+  'agent/run.mjs',
   'balance/run.mjs',
   'tftp/storm.mjs',
   'registry/run.mjs',
