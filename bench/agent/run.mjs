@@ -40,7 +40,12 @@ const builds = [{ name: 'this build', source: top, node: process.execPath }];
 if (values.against !== undefined)
   builds.unshift({ name: values.against, source: await sourceOf(values.against), node: values['against-node'] });
 if (values.bare)
-  builds.push({ name: 'bare I/O', source: top, node: process.execPath, program: join(import.meta.dirname, 'bare.mjs') });
+  builds.push({
+    name: 'bare I/O',
+    source: top,
+    node: process.execPath,
+    program: join(import.meta.dirname, 'bare.mjs'),
+  });
 enterOwnNamespaces();
 
 const scratch = '/run/netns/scratch';
@@ -86,7 +91,9 @@ async function measure(/** @type {string} */ title) {
     const version = execFileSync(build.node, ['--version'], { encoding: 'utf8' }).trim();
     const ms = used[index] ?? 0;
     const share =
-      build === builds[0] ? '' : `, ${Math.round((100 * ms) / (used[index - (index % builds.length)] ?? 0))} % of ${builds[0]?.name}`;
+      build === builds[0]
+        ? ''
+        : `, ${Math.round((100 * ms) / (used[index - (index % builds.length)] ?? 0))} % of ${builds[0]?.name}`;
     console.log(
       `  farm of ${size}, ${build.name} on Node.js ${version}: ${farm.ownMiB().toFixed(0)} MiB, ${ms.toFixed(2)} ms of CPU time a second${share}`,
     );

@@ -73,6 +73,7 @@ const node: ThisNode = {
   member: () => undefined,
   others: () => [],
   after() {},
+  every() {},
   notifyKilled() {},
 };
 const attach: Attach = (job) => {

@@ -1,4 +1,5 @@
 // A node's agent: the list of its parts, which it starts and stops.
+
 import { FarmError } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import { writeNoJobsReason } from './jobs/mosrun/no-jobs.ts';
@@ -16,6 +17,7 @@ import { watchUse } from './parts/use.ts';
 import { readNodeConfig } from './settings/openmosix-config.ts';
 import { openState } from './settings/persistent-state.ts';
 import type { Settings } from './settings/settings.ts';
+import { every } from './ticks.ts';
 import { leaveTimeoutMs, type Part, type Wiring, wire } from './wiring.ts';
 
 export interface Agent {
@@ -60,8 +62,7 @@ async function startParts(wiring: Wiring, mapFile: MapFile | undefined, parts: P
   parts.push(followOverlay(wiring));
   if (member !== undefined) parts.push(connectPeers(wiring, member, map));
   parts.push(await serveHpc(wiring, map, poll));
-  const timer = setInterval(poll, settings.reportInterval);
-  parts.push({ leave: () => clearInterval(timer) });
+  parts.push({ leave: every(settings.reportInterval, poll) });
 }
 
 /** Throws the `FarmError`s of the agent's files, of `identifySelf` and of its sockets. */

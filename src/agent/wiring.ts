@@ -57,8 +57,8 @@ export type Wiring = ReturnType<typeof wire>;
 interface Shared {
   stage: Stage;
   system: SystemState;
-  /** Looks now for the ways in which this node is in use. */
-  uses: () => readonly Use[];
+  /** Looks now for the ways in which this node is in use. For `power`, it trusts nothing that it remembers. */
+  uses: (purpose: 'report' | 'power') => readonly Use[];
   /** True once `migration` and `swap` have started, or have turned out to be absent. */
   hasStartedJobs?: boolean;
   /** True if the next agent will have another protocol, by the server's latest answer. */

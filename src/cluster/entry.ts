@@ -130,14 +130,14 @@ export function entryBytes({ measures }: NodeFacts): number {
 export function writeEntry(writer: ByteWriter, entry: Entry): void {
   const { facts } = entry;
   writer.u16(entry.id);
-  writer.u64(BigInt(entry.incarnation));
+  writeSafeInteger(writer, entry.incarnation);
   writer.u16(Math.min(entry.refutation, u16Max));
   writer.u32(entry.beat);
   writer.u32(clampToUint(entry.age, u32Max));
   const lends = facts.measures?.memory.lent === undefined ? 0 : lendsBit;
   writer.u8(flagBits(facts.flags) | lends | (facts.measures === undefined ? 0 : measuredBit));
   writer.u16(clampToUint(facts.guests, u16Max));
-  for (const part of versionParts(facts.version)) writer.u8(part);
+  writer.put(versionBytes(facts.version));
   writer.u32(clampToUint(facts.speed, u32Max));
   writer.u16(clampToUint(facts.cpus, u16Max));
   if (facts.measures !== undefined) writeMeasures(writer, facts.measures);
@@ -205,17 +205,28 @@ export function readId(reader: ByteReader): number {
 
 /** Reads a 64-bit number that JavaScript can hold exactly. */
 export function readSafeInteger(reader: ByteReader): number {
-  const value = Number(reader.u64());
+  const value = reader.u32() * 2 ** 32 + reader.u32();
   if (!Number.isSafeInteger(value)) throw new WireError('entry.range', reader.offset - 8, `${value} is too large`);
   return value;
+}
+
+/** Writes such a number without the cost of a BigInt. */
+export function writeSafeInteger(writer: ByteWriter, value: number): void {
+  writer.u32(Math.floor(value / 2 ** 32));
+  writer.u32(value % 2 ** 32);
 }
 
 function flagBits(flags: AdminFlags): number {
   return flagNames.reduce((bits, name, bit) => bits | (flags[name] ? 1 << bit : 0), 0);
 }
 
+/** The 64 combinations, made once each. */
+const flagsByBits = new Map<number, AdminFlags>();
+
 function flagsOf(bits: number): AdminFlags {
-  return flagsWhere((name) => (bits & (1 << flagNames.indexOf(name))) !== 0);
+  return flagsByBits.getOrInsertComputed(bits & ~(lendsBit | measuredBit), () =>
+    flagsWhere((name) => (bits & (1 << flagNames.indexOf(name))) !== 0),
+  );
 }
 
 /** Builds flags from a predicate. */
@@ -230,10 +241,16 @@ export function flagsWhere(has: (name: keyof AdminFlags) => boolean): AdminFlags
   };
 }
 
+/** The version that was last written. Nearly always, all entries have the same. */
+let lastVersion = { text: '', bytes: Uint8Array.of(0, 0, 0) };
+
 /** Reads `1.2.3-beta` as [1, 2, 3]. */
-function versionParts(version: string): readonly [number, number, number] {
-  const [major = 0, minor = 0, patch = 0] = version.split(/[.+-]/, 3).map((part) => clampToUint(Number(part), 255));
-  return [major, minor, patch];
+function versionBytes(text: string): Uint8Array {
+  if (text !== lastVersion.text) {
+    const [major = 0, minor = 0, patch = 0] = text.split(/[.+-]/, 3).map((part) => clampToUint(Number(part), 255));
+    lastVersion = { text, bytes: Uint8Array.of(major, minor, patch) };
+  }
+  return lastVersion.bytes;
 }
 
 function clampToUint(value: number, max: number): number {

@@ -13,7 +13,7 @@
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { WireError } from '../base/errors.ts';
 import { hmac, isSameSecret } from '../base/secrets.ts';
-import { type Entry, entryBytes, readEntry, readId, readSafeInteger, writeEntry } from './entry.ts';
+import { type Entry, entryBytes, readEntry, readId, readSafeInteger, writeEntry, writeSafeInteger } from './entry.ts';
 import { agentProtocol } from './protocol.ts';
 
 /** Fits one Ethernet frame with IP, UDP and tunnel headers, so it is never fragmented. */
@@ -94,8 +94,8 @@ export function encodeGossip(gossip: Gossip, key: Buffer): Buffer {
   writer.put(Buffer.from(gossip.cluster, 'latin1'));
   writer.u16(gossip.sender);
   writer.u16(gossip.recipient);
-  writer.u64(BigInt(gossip.incarnation));
-  writer.u64(BigInt(gossip.echo));
+  writeSafeInteger(writer, gossip.incarnation);
+  writeSafeInteger(writer, gossip.echo);
   writer.u32(gossip.sequence);
   writer.u16(gossip.subject);
   writer.u8(gossip.claims.length);
@@ -103,12 +103,12 @@ export function encodeGossip(gossip: Gossip, key: Buffer): Buffer {
   for (const { id, state, incarnation, refutation } of gossip.claims) {
     writer.u16(id);
     writer.u8(claimStates.indexOf(state));
-    writer.u64(BigInt(incarnation));
+    writeSafeInteger(writer, incarnation);
     writer.u16(refutation);
   }
   for (const entry of gossip.entries) writeEntry(writer, entry);
   writer.put(computeHmac(writer.bytes(), key));
-  return Buffer.from(writer.bytes());
+  return writer.bytes();
 }
 
 /**

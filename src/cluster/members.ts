@@ -191,8 +191,9 @@ export function replaceMap(table: MemberTable, ids: Iterable<number>, now: numbe
 /** Applies a claim and returns true if it overrides the known state. */
 export function applyClaim(table: MemberTable, claim: Claim, now: number, changes: MemberChange[]): boolean {
   const member = table.members.get(claim.id);
-  if (member === undefined || (member.state !== 'unknown' && !overrides(claim, { ...member, state: member.state })))
-    return false;
+  if (member === undefined) return false;
+  const { state, incarnation, refutation } = member;
+  if (state !== 'unknown' && !overrides(claim, { state, incarnation, refutation })) return false;
   setState(table, member, claim, now, changes);
   queueClaim(table, claim);
   return true;

@@ -27,6 +27,7 @@ export function fakeNode(self: number, more: Partial<ThisNode> = {}): ThisNode {
     others: () => [],
     now: () => 0,
     after() {},
+    every() {},
     notifyKilled() {},
     log() {},
     ...more,
@@ -34,8 +35,13 @@ export function fakeNode(self: number, more: Partial<ThisNode> = {}): ThisNode {
 }
 
 /** Returns a node's clock and timer functions. */
-export function clockOf(timers: VirtualTimers): Pick<ThisNode, 'now' | 'after'> {
-  return { now: () => timers.now(), after: (milliseconds, run) => timers.after(milliseconds, run) };
+export function clockOf(timers: VirtualTimers): Pick<ThisNode, 'now' | 'after' | 'every'> {
+  const every = (intervalMs: number, run: () => void): void =>
+    void timers.after(intervalMs, () => {
+      every(intervalMs, run);
+      run();
+    });
+  return { now: () => timers.now(), after: (milliseconds, run) => timers.after(milliseconds, run), every };
 }
 
 /** Returns the real job host with a fake engine. */

@@ -26,6 +26,8 @@ export interface LocalNode {
 export interface HomeState {
   /** Above this demand in CPUs, processes wait for each other. */
   readonly crowdedCpus: number;
+  /** True if that demand has just been exceeded. */
+  readonly isCrowded: boolean;
   /** Ordinary processes are using CPU time. */
   readonly isComputing: boolean;
   /** They wait for CPUs, while another node has an idle one. */

@@ -1,4 +1,6 @@
 // The context of jobs: the agent's services, and the values that all kinds of job derive from them.
+
+import { setMaxListeners } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { freemem, totalmem } from 'node:os';
 import type { Ipv4 } from '../../base/addresses.ts';
@@ -13,6 +15,7 @@ import { parseMounts, whyRootIsHidden } from '../mfs/shown-mounts.ts';
 import type { PeerTrust } from '../sealed/peer-trust.ts';
 import type { AdoptMode } from '../settings/openmosix-config.ts';
 import type { AgentState } from '../settings/persistent-state.ts';
+import { every } from '../ticks.ts';
 import type { MachineSnapshot } from './balancing/local-node.ts';
 import type { GuestEviction } from './guest-eviction.ts';
 import { findCriu } from './node/criu.ts';
@@ -57,6 +60,7 @@ export type JobContext = Awaited<ReturnType<typeof openJobContext>>;
 /** `stopping` ends the node's timers, and thus all periodic tasks. */
 export async function openJobContext(options: MigrationOptions, stopping: AbortSignal) {
   const { map, names, eviction } = options;
+  setMaxListeners(0, stopping); // each periodic task listens
   return {
     ...options,
     node: await thisNode(options, stopping),
@@ -93,6 +97,9 @@ async function thisNode(
     others: () =>
       [...table.members.values()].filter(({ id, state }) => id !== self && state === 'alive').map(({ id }) => id),
     after: (milliseconds, act) => void setTimeout(() => stopping.aborted || act(), milliseconds).unref(),
+    every(intervalMs, act) {
+      if (!stopping.aborted) stopping.addEventListener('abort', every(intervalMs, act));
+    },
   };
 }
 

@@ -6,6 +6,7 @@ import type { Log } from '../../base/log.ts';
 import type { AdminFlags } from '../../cluster/entry.ts';
 import { watchPresence } from '../machine/presence.ts';
 import type { UserPriorityRule } from '../settings/openmosix-config.ts';
+import { every } from '../ticks.ts';
 
 const presencePollMs = 1000;
 /** Maximum shutdown delay. Must be below the unit's TimeoutStopSec. */
@@ -36,13 +37,13 @@ export function startGuestEviction({ rule, flags, guests, announce, now, log }: 
   const presence = rule === undefined ? undefined : watchPresence(rule, { now });
   let isSeated = false;
   let isEvacuating = false;
-  const timer = presence === undefined ? undefined : setInterval(pollPresence, presencePollMs).unref();
+  const stopPolling = presence && every(presencePollMs, pollPresence);
 
   function pollPresence(): void {
     try {
       if (presence === undefined || presence.poll() === isSeated) return;
     } catch (error) {
-      clearInterval(timer);
+      stopPolling?.();
       log('error', 'person.unseen', { reason: errorMessage(error) });
       if (!isSeated) return;
     }
@@ -67,7 +68,7 @@ export function startGuestEviction({ rule, flags, guests, announce, now, log }: 
       if (guests() > 0) log('warn', 'shutdown.loses', { guests: guests() });
     },
     close() {
-      clearInterval(timer);
+      stopPolling?.();
       presence?.close();
     },
   };

@@ -2,7 +2,7 @@
 // and accounting/psi.rst.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { unlessError } from '../../base/errors.ts';
+import { readCounters, readKernelFile } from './kernel-counters.ts';
 import { parseCpuTime, parseOwnGroup, parseStalled } from './proc.ts';
 
 /** Cumulative, including descendant cgroups. */
@@ -21,20 +21,15 @@ export function readCgroupCpuUsage(cgroup: string): CgroupCpuUsage {
   };
 }
 
-/** Reads a kernel file; undefined if it was disabled at build or boot time (`psi=0`). */
-export function readKernelFile(path: string): string | undefined {
-  return unlessError(['ENOENT', 'EOPNOTSUPP', 'EACCES'], () => readFileSync(path, 'latin1'));
-}
-
 /** Includes child processes. Returns zeros if this process has no cgroup of its own. */
 export function ownCpuUsage(): CgroupCpuUsage {
-  const group = parseOwnGroup(readFileSync('/proc/self/cgroup', 'utf8'));
+  const group = parseOwnGroup(readCounters('/proc/self/cgroup'));
+  if (group === undefined) return { used: 0, waited: 0 };
   // The files are missing with cgroup v1, or if it is mounted elsewhere.
-  return (
-    unlessError(['ENOENT'], () =>
-      group === undefined ? zeroUsage : readCgroupCpuUsage(join('/sys/fs/cgroup', group)),
-    ) ?? zeroUsage
-  );
+  return {
+    used: parseCpuTime(readCounters(`/sys/fs/cgroup${group}/cpu.stat`)),
+    waited: parseStalled(readCounters(`/sys/fs/cgroup${group}/cpu.pressure`)),
+  };
 }
 
 /** Returns the CPU time of this process alone, in milliseconds. */
@@ -42,5 +37,3 @@ export function ownCpuTime(): number {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1000;
 }
-
-const zeroUsage: CgroupCpuUsage = { used: 0, waited: 0 };

@@ -1,8 +1,9 @@
 // Detects a user at this machine by recent keyboard, mouse or local login activity. Reads only event types, never key
 // codes. See Documentation/input/input.rst.
-import { closeSync, constants, existsSync, openSync, readdirSync, readSync } from 'node:fs';
+import { closeSync, constants, openSync, readSync } from 'node:fs';
 import { join } from 'node:path';
 import { hasCode, systemCode } from '../../base/errors.ts';
+import { listDirectory } from '../../base/files/list-directory.ts';
 import type { UserPriorityRule } from '../settings/openmosix-config.ts';
 import { seatedUids } from './logged-in-users.ts';
 
@@ -84,8 +85,11 @@ export function watchInput(devices = '/dev/input'): InputWatcher {
 
   return {
     wasUsed() {
-      const names = existsSync(devices) ? readdirSync(devices).filter((name) => name.startsWith('event')) : [];
-      return [...new Set([...names, ...open.keys()])].map(wasUsed).includes(true);
+      let isUsed = false;
+      const names = new Set(open.keys());
+      for (const name of listDirectory(devices)) if (name.startsWith('event')) names.add(name);
+      for (const name of names) isUsed = wasUsed(name) || isUsed;
+      return isUsed;
     },
     close() {
       for (const name of [...open.keys()]) forget(name);

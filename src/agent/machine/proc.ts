@@ -43,38 +43,35 @@ export function parseSchedstat(text: string): number {
 
 /** Reads /proc/meminfo, which counts in KiB. */
 export function parseMemory(text: string): MemorySizes {
-  const of = (name: string) => matchNumber(new RegExp(`^${name}: +(\\d+) kB$`, 'm'), text, '/proc/meminfo') * 1024;
-  const total = of('MemTotal');
-  const swapTotal = of('SwapTotal');
-  return { total, free: Math.min(total, of('MemAvailable')), swapTotal, swapFree: Math.min(swapTotal, of('SwapFree')) };
+  const of = (line: RegExp) => matchNumber(line, text, '/proc/meminfo') * 1024;
+  const total = of(/^MemTotal: +(\d+) kB$/m);
+  const swapTotal = of(/^SwapTotal: +(\d+) kB$/m);
+  const free = Math.min(total, of(/^MemAvailable: +(\d+) kB$/m));
+  return { total, free, swapTotal, swapFree: Math.min(swapTotal, of(/^SwapFree: +(\d+) kB$/m)) };
 }
 
 /** Sums the byte counters of /proc/net/dev, except for loopback. */
 export function parseNetwork(text: string): { readonly received: number; readonly sent: number } {
   let received = 0;
   let sent = 0;
-  for (const [, name = '', numbers = ''] of text.matchAll(/^ *([^\s:]+): *(.*)$/gm)) {
-    const fields = numbers.split(/ +/).map(Number);
-    if (name === 'lo' || fields.length < 9) continue;
-    received += fields[0] ?? 0;
-    sent += fields[8] ?? 0;
+  for (const [, bytesIn, bytesOut] of text.matchAll(/^ *(?!lo:)[^\s:]+: *(\d+)(?: +\d+){7} +(\d+)/gm)) {
+    received += Number(bytesIn);
+    sent += Number(bytesOut);
   }
   return { received, sent };
 }
 
-/** Whole disks only. Partitions and stacked devices (dm, md, loop) would count twice. */
-const disk = /^(?:[svh]d[a-z]+|xvd[a-z]+|nvme\d+n\d+|mmcblk\d+)$/;
+/** The sectors read and written by a whole disk. Partitions and stacked devices (dm, md, loop) would count twice. */
+const diskLine = / (?:[svh]d[a-z]+|xvd[a-z]+|nvme\d+n\d+|mmcblk\d+)(?: \d+){2} (\d+)(?: \d+){3} (\d+)/g;
 const sectorBytes = 512;
 
 /** Returns the bytes read from and written to the disks, from /proc/diskstats. */
 export function parseDisks(text: string): { readonly read: number; readonly written: number } {
   let read = 0;
   let written = 0;
-  for (const line of text.split('\n')) {
-    const fields = line.trim().split(/ +/);
-    if (!disk.test(fields[2] ?? '')) continue;
-    read += Number(fields[5] ?? 0) * sectorBytes;
-    written += Number(fields[9] ?? 0) * sectorBytes;
+  for (const [, sectorsRead, sectorsWritten] of text.matchAll(diskLine)) {
+    read += Number(sectorsRead) * sectorBytes;
+    written += Number(sectorsWritten) * sectorBytes;
   }
   return { read, written };
 }

@@ -2,7 +2,8 @@
 import { readFileSync } from 'node:fs';
 import type { Measures } from '../../cluster/entry.ts';
 import { loadUnits, noLoad, type SmoothedLoad, smoothLoad, usableMemory } from '../balancing-rules/load.ts';
-import { type CgroupCpuUsage, ownCpuUsage, readKernelFile } from './cpu-usage.ts';
+import { type CgroupCpuUsage, ownCpuUsage } from './cpu-usage.ts';
+import { readCounters } from './kernel-counters.ts';
 import {
   type CpuTimes,
   type MemorySizes,
@@ -106,29 +107,25 @@ export function openSampler(now: number): Sampler {
 
 /** Synchronous, since none of these files blocks on I/O. */
 function takeReading(at: number): ProcReading {
-  const waited = readKernelFile('/proc/schedstat');
-  const pressure = (what: string) => parsePressure(readKernelFile(`/proc/pressure/${what}`) ?? '');
+  const waited = readCounters('/proc/schedstat');
+  const pressure = (what: string) => parsePressure(readCounters(`/proc/pressure/${what}`));
   return {
     at,
-    cpu: parseStat(read('/proc/stat')),
-    waited: waited === undefined ? undefined : parseSchedstat(waited),
-    memory: parseMemory(read('/proc/meminfo')),
-    network: parseNetwork(readKernelFile('/proc/net/dev') ?? ''),
-    disk: parseDisks(readKernelFile('/proc/diskstats') ?? ''),
+    cpu: parseStat(readCounters('/proc/stat')),
+    waited: waited === '' ? undefined : parseSchedstat(waited),
+    memory: parseMemory(readCounters('/proc/meminfo')),
+    network: parseNetwork(readCounters('/proc/net/dev')),
+    disk: parseDisks(readCounters('/proc/diskstats')),
     pressure: { cpu: pressure('cpu'), memory: pressure('memory'), io: pressure('io') },
     own: ownCpuUsage(),
   };
 }
 
 export function uptime(): number {
-  return parseUptime(read('/proc/uptime'));
+  return parseUptime(readCounters('/proc/uptime'));
 }
 
 /** Identifies the hardware to which a speed measurement applies. */
 export function hardware(): string {
-  return parseHardware(read('/proc/cpuinfo'));
-}
-
-function read(path: string): string {
-  return readFileSync(path, 'latin1');
+  return parseHardware(readFileSync('/proc/cpuinfo', 'latin1'));
 }

@@ -5,10 +5,11 @@
 
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { unlessError, unlessGone } from '../../base/errors.ts';
+import { unlessError } from '../../base/errors.ts';
 import { busyLoad, type Use } from '../../cluster/messages/server/use.ts';
 import { isPersonUid } from '../../cluster/user-ids.ts';
 import { numbersIn, readTextOrEmpty } from '../jobs/proc/processes.ts';
+import { type Process, ProcessList } from './process-list.ts';
 
 /** Somebody who types at the login screen has no session yet. */
 const keyboardMs = 2 * 60_000;
@@ -33,22 +34,22 @@ export interface MachineActivity {
   readonly busyCpus: number;
 }
 
-interface Process {
-  readonly pid: number;
-  readonly parent: number;
-  readonly uid: number;
-  readonly name: string;
-}
-
 /** A state file of logind, with KEY=value lines. */
 type LogindRecord = ReadonlyMap<string, string>;
 
-/** Returns the uses that the machine itself shows; the agent adds its jobs. `root` is `/`, except in tests. */
-export function machineUses({ sinceInputMs, busyCpus }: MachineActivity, root = '/'): readonly Use[] {
+/**
+ * Returns the uses that the machine itself shows; the agent adds its jobs. `root` is `/`, except in tests. A `list` that
+ * is used again saves time, but may notice late that an old process has changed its name or owner.
+ */
+export function machineUses(
+  { sinceInputMs, busyCpus }: MachineActivity,
+  root = '/',
+  list = new ProcessList(join(root, 'proc')),
+): readonly Use[] {
   const automaticUids = numbersIn(join(root, 'run/farm/automatic-sessions'));
   const untouchedUids = sinceInputMs < automaticSessionMs ? [] : automaticUids;
   const counts = (uid: number): boolean => !untouchedUids.includes(uid);
-  const processes = readProcesses(root).filter(({ uid }) => counts(uid));
+  const processes = list.list().filter(({ uid }) => counts(uid));
   const allSessions = readRecords(join(root, 'run/systemd/sessions'));
   const sessions = allSessions.filter((session) => counts(uidOf(session)));
 
@@ -67,16 +68,6 @@ export function machineUses({ sinceInputMs, busyCpus }: MachineActivity, root = 
   // A kiosk's page may play a film all night.
   if (uses.length === 0 && untouchedUids.length === 0 && busyCpus > busyLoad) uses.push('busy');
   return uses;
-}
-
-/** Leaves out zombies. */
-function readProcesses(root: string): readonly Process[] {
-  return numbersIn(join(root, 'proc')).flatMap((pid) => {
-    const directory = join(root, 'proc', String(pid));
-    const [, name, state, parent] = /^\d+ \((.*)\) (\S) (\d+)/s.exec(readTextOrEmpty(join(directory, 'stat'))) ?? [];
-    const uid = unlessGone(() => statSync(directory).uid);
-    return name === undefined || state === 'Z' || uid === undefined ? [] : [{ pid, parent: Number(parent), uid, name }];
-  });
 }
 
 /** Reads only regular files, because logind keeps a FIFO beside each record. */

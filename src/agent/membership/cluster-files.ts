@@ -77,10 +77,9 @@ export async function mapStamp(path: string): Promise<string> {
 
 export async function fileStamp(path: string): Promise<string> {
   try {
-    const { ino, size, mtimeMs } = await stat(path);
-    return `${ino} ${size} ${mtimeMs}`;
+    const found = await stat(path, { throwIfNoEntry: false });
+    return found === undefined ? absentStamp : `${found.ino} ${found.size} ${found.mtimeMs}`;
   } catch (error) {
-    if (systemCode(error) === 'ENOENT') return absentStamp;
     throw new FarmError(
       'map.missing',
       `${path} cannot be accessed: ${errorMessage(error)}`,

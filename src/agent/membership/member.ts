@@ -13,6 +13,7 @@ import { type MemberEvent, type MemberTable, newMemberTable, type Outgoing } fro
 import { composeGossip } from '../gossip/compose.ts';
 import { composeFirstHand, firstHandStep, forgetIncarnation } from '../gossip/first-hand.ts';
 import { sampleLive, step } from '../gossip/rounds.ts';
+import { every } from '../ticks.ts';
 import type { Self } from './own-node.ts';
 
 /** Recipients spread the leave message, so its cost is independent of cluster size. */
@@ -92,7 +93,7 @@ export async function startMembership(options: MembershipOptions): Promise<Membe
     apply({ kind: 'tick' });
   };
   round();
-  const rounds = setInterval(round, options.interval);
+  const endRounds = every(options.interval, round);
   let isStopped = false;
 
   /** Returns the keys for datagrams to and from a node; the first signs. */
@@ -146,7 +147,7 @@ export async function startMembership(options: MembershipOptions): Promise<Membe
     },
     async stop() {
       isStopped = true;
-      clearInterval(rounds);
+      endRounds();
       await sendAll(audience(leaveFanout).map((recipient) => ({ kind: 'leave', recipient })));
       socket.close();
     },

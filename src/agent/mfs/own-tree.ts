@@ -7,6 +7,7 @@ import { errorMessage, systemCode } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { perlProgram } from '../../base/perl/perl.ts';
 import { run } from '../../base/processes.ts';
+import { every } from '../ticks.ts';
 import { unmount } from './loopback-mount.ts';
 import helper from './mfs-own-tree.pl' with { type: 'text' };
 import { parseSharedPaths, sharedPathsFile } from './shared-paths.ts';
@@ -26,14 +27,14 @@ interface OwnTreeOptions {
 
 export class OwnTree {
   private readonly options: OwnTreeOptions;
-  private readonly timer: NodeJS.Timeout;
+  private readonly stopChecking: () => void;
   private mountinfo = '';
   private updating: Promise<void> | undefined;
 
   /** Binds the tree as soon as /mfs is mounted. Unmounting /mfs removes it. */
   constructor(options: OwnTreeOptions) {
     this.options = options;
-    this.timer = setInterval(() => void this.check(), checkIntervalMs).unref();
+    this.stopChecking = every(checkIntervalMs, () => void this.check());
     void this.check();
   }
 
@@ -49,7 +50,7 @@ export class OwnTree {
   }
 
   async close(): Promise<void> {
-    clearInterval(this.timer);
+    this.stopChecking();
     await this.updating;
   }
 
@@ -83,7 +84,7 @@ export class OwnTree {
   /** /mfs/N is then served by the agent. */
   private giveUp(reason: string): void {
     const { at, log } = this.options;
-    clearInterval(this.timer);
+    this.stopChecking();
     log('info', 'mfs.not-bound', { at, reason });
   }
 }

@@ -80,7 +80,7 @@ async function startPeers(
   servePowerRequests(
     link,
     (program) => run(program, []),
-    () => shared.uses(),
+    () => shared.uses('power'),
     log,
   );
   const swap = startNetworkSwap({ server, link, table, map, log });

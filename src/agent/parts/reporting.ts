@@ -65,7 +65,7 @@ function ownPart({ settings, shared, sampler }: Wiring, { self }: Member, mounts
     takesJobs: migration !== undefined,
     lacksCriu: migration?.lacksCriu || undefined,
     people: loggedInUids(),
-    uses: shared.uses(),
+    uses: shared.uses('report'),
     jobs: migration?.reportedJobs() ?? [],
     cpus: sampler.cpus(),
     version: agentVersion,

@@ -1,7 +1,9 @@
 // The part that knows whether this node is in use. Reports and requests to switch the node off both ask it.
+
 import { errorMessage } from '../../base/errors.ts';
 import type { Use } from '../../cluster/messages/server/use.ts';
 import { watchInput } from '../machine/presence.ts';
+import { ProcessList } from '../machine/process-list.ts';
 import { uptime } from '../machine/sample.ts';
 import { machineUses } from '../machine/uses.ts';
 import { now, type Part, type Wiring } from '../wiring.ts';
@@ -16,19 +18,20 @@ export function watchUse(wiring: Wiring): Part {
   const input = watchInput();
   let inputAt = uptime() > bootSeconds ? now() : Number.NEGATIVE_INFINITY;
   let hasFailed = false;
+  const remembered = new ProcessList();
 
-  function findUses(): readonly Use[] {
+  function findUses(processes: ProcessList): readonly Use[] {
     if (input.wasUsed()) inputAt = now();
     const busyCpus = (metrics.measures()?.utilization ?? 0) * sampler.cpus();
-    const own = machineUses({ sinceInputMs: now() - inputAt, busyCpus });
+    const own = machineUses({ sinceInputMs: now() - inputAt, busyCpus }, '/', processes);
     const shares = clusterUses(wiring);
     // Jobs are processes of people, and keep CPUs busy.
     return shares.length === 0 ? own : [...own.filter((use) => use !== 'left-running' && use !== 'busy'), ...shares];
   }
 
-  shared.uses = () => {
+  shared.uses = (purpose) => {
     try {
-      const uses = findUses();
+      const uses = findUses(purpose === 'report' ? remembered : new ProcessList());
       hasFailed = false;
       return uses;
     } catch (error) {

@@ -3,6 +3,7 @@ import { chownSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { beforeEach, describe, expect, onTestFinished, test } from 'vitest';
+import { ProcessList } from '../../../src/agent/machine/process-list.ts';
 import { machineUses } from '../../../src/agent/machine/uses.ts';
 
 let root = '';
@@ -39,6 +40,21 @@ describe.skipIf(process.getuid?.() !== 0)('the uses of a machine', () => {
   test.each([0, 500, 1001, 60_706, 1_873_201_105])('a login with uid %i counts', (uid) => {
     addSession(uid);
     expect(uses()).toEqual(['person']);
+  });
+
+  test('a list that is used again shows at once what starts or ends, and later a daemon that becomes a person', () => {
+    const list = new ProcessList(join(root, 'proc'));
+    const reported = () => machineUses({ sinceInputMs: Number.POSITIVE_INFINITY, busyCpus: 0 }, root, list);
+    const afterReports = (count: number) => Array.from({ length: count }, reported).at(-1);
+    addProcess(40, 0, 'cron');
+    expect(afterReports(5)).toEqual([]);
+    addProcess(50, 1001, 'simulate');
+    expect(reported()).toEqual(['left-running']);
+    rmSync(join(root, 'proc/50'), { recursive: true });
+    expect(reported()).toEqual([]);
+    addProcess(40, 1001, 'simulate');
+    expect(uses()).toEqual(['left-running']);
+    expect(afterReports(24)).toEqual(['left-running']);
   });
 
   test('a login screen counts only while somebody types at it', () => {

@@ -222,7 +222,7 @@ test('locks are freed when their node reboots or is declared lost, not while it 
   };
   for (const node of [2, 3, 4, 5]) await act({ node, exclusive: false });
   serveLocks(
-    { self: 1, link, now: () => 0, after: (_, run) => timers.push(run), log: () => {} },
+    { self: 1, link, now: () => 0, every: (_, run) => timers.push(run), log: () => {} },
     { locks, boot: 'home', isGone: (node) => node === 5 },
   );
   timers.shift()?.();

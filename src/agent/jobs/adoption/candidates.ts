@@ -69,13 +69,13 @@ export class Candidates {
   }
 
   /** Returns true if a process may leave now or in a moment. */
-  search({ crowdedCpus, isComputing, isOverloaded, isShortOfMemory }: HomeState): boolean {
+  search({ crowdedCpus, isCrowded, isComputing, isOverloaded, isShortOfMemory }: HomeState): boolean {
     const { which, jobs, networkRate } = this.options;
     this.isShortOfMemory = isShortOfMemory;
     this.crowdedCpus = crowdedCpus;
     const isOn = which !== 'off' || jobs.hasHadAny;
-    const isBusy = isComputing || (this.node.trust.sharesFiles && networkRate() >= minNetworkRate);
-    if (isOn && isBusy) this.scanner.scanIfDue();
+    const mayWaitForFiles = this.node.trust.sharesFiles && networkRate() >= minNetworkRate;
+    if (isOn && (isComputing || mayWaitForFiles)) this.scanner.scanIfDue(!isCrowded && !mayWaitForFiles);
     else this.scanner.forgetAll();
     this.update(isOn && isOverloaded && !isShortOfMemory);
     return this.found.values().some((found) => this.mayLeaveSoon(found));

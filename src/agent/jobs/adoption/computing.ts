@@ -50,16 +50,17 @@ export function computed(before: Computing | undefined, now: Counters, elapsed: 
 }
 
 /**
- * Returns the activity of all processes since `before`, which is `elapsed` milliseconds old. `self`: this node, if its
+ * Returns the activity of the processes `pids` since `before`, which is `elapsed` milliseconds old. `self`: this node, if its
  * processes can go to their files.
  */
 export function scanProcesses(
   before: ReadonlyMap<number, Computing>,
   elapsed: number,
   self: number | undefined,
+  pids = userSpacePids(),
 ): Map<number, Computing> {
   const all = new Map<number, Computing>();
-  for (const pid of userSpacePids()) {
+  for (const pid of pids) {
     const last = before.get(pid);
     const counters = countersOf(pid, last);
     if (counters === undefined) continue;

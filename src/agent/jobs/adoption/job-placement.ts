@@ -4,7 +4,7 @@ import { errorMessage, FarmError } from '../../../base/errors.ts';
 import { inParallel } from '../../../base/in-parallel.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
 import { mosrunNames } from '../../../cluster/mosrun-names.ts';
-import { runPeriodically, type ThisNode } from '../node/this-node.ts';
+import type { ThisNode } from '../node/this-node.ts';
 import { statOf } from '../proc/processes.ts';
 import type { AdoptedProcess } from './adopted-process.ts';
 import { tickMs } from './computing.ts';
@@ -37,6 +37,7 @@ export class JobPlacement {
   private readonly processes: MovableProcesses;
   /** The moves of `placeAll` that are in progress, by pid. */
   private readonly pending = new Map<number, Promise<void>>();
+  private isRoundDue = false;
 
   constructor(node: ThisNode, jobs: MosrunJobs, processes: MovableProcesses) {
     this.node = node;
@@ -45,8 +46,8 @@ export class JobPlacement {
   }
 
   start(): void {
-    const failed = (reason: string) => this.node.log('error', 'move.round', { reason });
-    runPeriodically(this.node, intervalMs, async () => this.placeAll(), failed);
+    this.jobs.onAdd(() => this.scheduleRound());
+    this.scheduleRound();
   }
 
   /** Moves a process at its user's request, with its descendants. Resolves with any error. */
@@ -67,6 +68,21 @@ export class JobPlacement {
     if (chooser === 'user') jobs.setNamed(jobs.startedAs(pid), one.record.named);
     jobs.assign(jobs.startedAs(pid), to === this.node.self ? undefined : to);
     return errors.find((each) => each !== undefined);
+  }
+
+  /** Rounds go on for as long as there is a job. */
+  private scheduleRound(): void {
+    if (this.isRoundDue || this.jobs.all().length === 0) return;
+    this.isRoundDue = true;
+    this.node.after(intervalMs, () => {
+      this.isRoundDue = false;
+      this.scheduleRound();
+      try {
+        this.placeAll();
+      } catch (error) {
+        this.node.log('error', 'move.round', { reason: errorMessage(error) });
+      }
+    });
   }
 
   private placeAll(): void {

@@ -21,12 +21,18 @@ export class MosrunJobs {
   /** Keyed by the pid of the first process. */
   private readonly jobs = new Map<number, MosrunJob>();
   private readonly directory: string;
+  private readonly listeners: (() => void)[] = [];
 
   constructor(directory: string) {
     this.directory = directory;
     mkdirSync(directory, { recursive: true, mode: directoryMode });
     for (const job of findRecords(directory, readMosrunJob)) this.jobs.set(job.pid, job);
     this.hasHadAny = this.jobs.size > 0 || existsSync(join(directory, usedMark));
+  }
+
+  /** Calls `listener` after each `add`. */
+  onAdd(listener: () => void): void {
+    this.listeners.push(listener);
   }
 
   all(): readonly MosrunJob[] {
@@ -66,6 +72,7 @@ export class MosrunJobs {
     this.save(job);
     writeFileSync(file, command, { mode: 0o400 });
     chownSync(file, uid, 0);
+    for (const listener of this.listeners) listener();
     return file;
   }
 

@@ -167,6 +167,7 @@ export class AdoptionBalancer {
     const isOpen = ({ id, flags }: NodeView): boolean => id !== own.id && !flags.block && !flags.expel;
     return {
       crowdedCpus: own.cpus + noiseCpus,
+      isCrowded,
       isComputing: isCrowded || own.background >= minBackgroundCpus,
       isOverloaded: isCrowded && !own.flags.stay && !own.flags.lstay && this.views().filter(isOpen).some(hasIdleCpu),
       isShortOfMemory: memoryShortage(own, [], new Set()) > 0,

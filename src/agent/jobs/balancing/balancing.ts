@@ -12,7 +12,7 @@ import { admit, type JobOffer } from '../../balancing-rules/job-admission.ts';
 import type { MoveRates } from '../../balancing-rules/migration-time.ts';
 import { decayRates, initialRates, updateRates } from '../../balancing-rules/migration-time.ts';
 import type { NodeView } from '../../balancing-rules/node-view.ts';
-import type { MoveReason, PendingMigrations } from '../../balancing-rules/situation.ts';
+import type { Decision, MoveReason, PendingMigrations } from '../../balancing-rules/situation.ts';
 import type { ThisNode } from '../node/this-node.ts';
 import { runPeriodically } from '../node/this-node.ts';
 import type { AdoptableProcesses, GuestProcesses } from './adoption-balancer.ts';
@@ -76,7 +76,10 @@ export function startBalancer(node: ThisNode, options: BalancerOptions) {
       hasLeft: processHasLeft,
     });
   const underWay = (): PendingMigrations => (adoption ?? inputs).underWay();
-  const isMoving = (): boolean => underWay().leaving.length + underWay().arriving.length > 0;
+  function isMoving(): boolean {
+    const { leaving, arriving } = underWay();
+    return leaving.length + arriving.length > 0;
+  }
 
   async function round(): Promise<void> {
     await sample();
@@ -98,16 +101,22 @@ export function startBalancer(node: ThisNode, options: BalancerOptions) {
   }
 
   async function balance(): Promise<void> {
-    const isRequested = ({ id }: Job): boolean => kinds.some((kind) => kind.isRequested(id));
-    const free = inputs
-      .jobs()
-      .map((job) => (isRequested(job) ? { ...job, cantMove: ['a user has requested its migration'] } : job));
-    const moves = underWay();
-    const leaving = [...moves.leaving, ...(options.guestProcesses?.leaving() ?? [])];
-    const decision = decideMigration(inputs.own(), free, inputs.views(), { ...moves, leaving }, now());
+    const decision = decideOnJobs();
     lastDecision = decisionText(decision);
     if (decision.kind === 'move') await offer(decision.job, decision.to, decision.reason);
     else if (!isClosed) lastDecision = adoption?.round() ?? lastDecision;
+  }
+
+  function decideOnJobs(): Decision {
+    const jobs = inputs.jobs();
+    if (jobs.length === 0) return { kind: 'stay', why: 'no-job' };
+    const isRequested = ({ id }: Job): boolean => kinds.some((kind) => kind.isRequested(id));
+    const free = jobs.map((job) =>
+      isRequested(job) ? { ...job, cantMove: ['a user has requested its migration'] } : job,
+    );
+    const moves = underWay();
+    const leaving = [...moves.leaving, ...(options.guestProcesses?.leaving() ?? [])];
+    return decideMigration(inputs.own(), free, inputs.views(), { ...moves, leaving }, now());
   }
 
   async function offer(id: JobId, to: number, reason: MoveReason): Promise<void> {

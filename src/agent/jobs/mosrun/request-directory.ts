@@ -7,7 +7,6 @@ import {
   chmodSync,
   closeSync,
   constants,
-  existsSync,
   lstatSync,
   mkdirSync,
   openSync,
@@ -20,8 +19,10 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage, systemCode } from '../../../base/errors.ts';
+import { listDirectory } from '../../../base/files/list-directory.ts';
 import { replaceFileUnsynced } from '../../../base/files/replace-file.ts';
 import type { Log } from '../../../base/log.ts';
+import { every } from '../../ticks.ts';
 import { statOf } from '../proc/processes.ts';
 
 /**
@@ -30,7 +31,7 @@ import { statOf } from '../proc/processes.ts';
  */
 export const mosrunDirectory = '/run/farm-agent/deputies';
 
-/** inotify does not report every change to an entry. */
+/** inotify does not report every change to an entry, so a directory is polled until it is empty. */
 const pollIntervalMs = 1000;
 
 /** Throws system errors. */
@@ -73,24 +74,34 @@ export function watchRequests(
   onFound: (name: string) => void,
   onPoll = (): void => {},
 ): () => void {
+  let mayHaveEntries = true;
+  let isWatched = true;
   const watcher = watch(directory, (_event, name) => {
+    mayHaveEntries = true;
     if (name !== null && isPid(name)) onFound(name);
   });
   const logWatchError = (error: unknown): void => log('warn', 'deputy.unwatched', { reason: errorMessage(error) });
-  watcher.on('error', logWatchError); // polling continues
+  watcher.on('error', (error) => {
+    isWatched = false;
+    logWatchError(error);
+  });
   const scan = (): void => {
     try {
-      for (const name of existsSync(directory) ? readdirSync(directory) : []) if (isPid(name)) onFound(name);
+      if (mayHaveEntries || !isWatched) {
+        const names = listDirectory(directory).filter(isPid);
+        mayHaveEntries = names.length > 0;
+        for (const name of names) onFound(name);
+      }
       onPoll();
     } catch (error) {
       logWatchError(error); // e.g. out of descriptors; the next poll retries
     }
   };
-  const pollTimer = setInterval(scan, pollIntervalMs);
+  const stopPolling = every(pollIntervalMs, scan);
   scan();
   return () => {
     watcher.close();
-    clearInterval(pollTimer);
+    stopPolling();
   };
 }
 

@@ -38,6 +38,8 @@ export interface ThisNode {
   readonly now: () => number;
   /** Runs a function after a delay, unless the agent has stopped. */
   readonly after: (milliseconds: number, run: () => void) => void;
+  /** Runs a function regularly, until the agent stops. */
+  readonly every: (intervalMs: number, run: () => void) => void;
   /** Tells a user that her process has been killed. */
   readonly notifyKilled: (notice: KillNotice) => void;
   readonly log: Log;
@@ -53,15 +55,14 @@ export function isGivenUp({ state, since }: Pick<Member, 'state' | 'since'>, now
 
 /** Skips a tick while the previous round is still running. */
 export function runPeriodically(
-  { after }: Pick<ThisNode, 'after'>,
+  { every }: Pick<ThisNode, 'every'>,
   intervalMs: number,
   round: () => Promise<void>,
   failed: (reason: string) => void,
 ): void {
   let isBusy = false;
-  after(intervalMs, tick);
+  every(intervalMs, tick);
   async function tick(): Promise<void> {
-    after(intervalMs, tick);
     if (isBusy) return;
     isBusy = true;
     await round().catch((error: unknown) => failed(errorMessage(error)));

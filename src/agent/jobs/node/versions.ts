@@ -3,7 +3,7 @@
 import { readFile } from 'node:fs/promises';
 import { cpuMismatch } from '../../../cluster/cpu-features.ts';
 import type { Versions } from '../../../cluster/messages/job-metadata.ts';
-import { readKernelFile } from '../../machine/cpu-usage.ts';
+import { readKernelFile } from '../../machine/kernel-counters.ts';
 
 /** Version of the format of a dump. Checkpoints store it, so a change invalidates them all. */
 const jobProtocol = '0.1.0';

@@ -22,6 +22,28 @@ test.each([
   expect(scanner.activityOf(process.pid)).toMatchObject({ steady: 0 });
 });
 
+test('a calm node reads sleeping and new processes only when the others do not explain its CPU time', () => {
+  const clock = { now: 0, nodeMs: 0 };
+  const scanner = new ProcessScanner({
+    now: () => clock.now,
+    self: 1,
+    cpuTime: () => 0,
+    nodeCpuTime: () => clock.nodeMs,
+  });
+  function findsNewProcess(nodeMs: number, isCalm: boolean): boolean {
+    const child = spawn('sleep', ['30']);
+    onTestFinished(() => void child.kill());
+    clock.now += scanner.intervalMs;
+    clock.nodeMs += nodeMs;
+    scanner.scanIfDue(isCalm);
+    return scanner.activityOf(child.pid ?? 0) !== undefined;
+  }
+  expect(findsNewProcess(0, true)).toBe(true);
+  expect(findsNewProcess(400, true)).toBe(false);
+  expect(findsNewProcess(600, true)).toBe(true);
+  expect(findsNewProcess(0, false)).toBe(true);
+});
+
 test('finds a process that computes, and not one that sleeps or has ended since the scan', async () => {
   const startLoop = () => spawn('sh', ['-c', 'ulimit -t 30; while :; do :; done']);
   const computing = startLoop();

@@ -28,7 +28,7 @@ test('a job that another node has restored is killed, and its user is told once'
   const notifyKilled = vi.fn();
   const signal = vi.fn();
   const timers = new Map<number, () => void>();
-  const node = fakeNode(1, { notifyKilled, after: (milliseconds, run) => void timers.set(milliseconds, run) });
+  const node = fakeNode(1, { notifyKilled, every: (milliseconds, run) => void timers.set(milliseconds, run) });
   const options = { directory, adoptions: { signal }, store: { current: async () => ({ life: 1 }) } };
   new OrdinaryCheckpoints(node, options as unknown as Options);
   for (const round of [1, 2]) {

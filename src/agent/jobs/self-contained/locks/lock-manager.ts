@@ -27,6 +27,7 @@ import type { Body } from '../../../../protocols/rpc/message.ts';
 import { type Program, programOf } from '../../../../protocols/rpc/program.ts';
 import { fileLockCall, type LockRequest, stringifyBigInts } from '../../../messages/locks.ts';
 import { ownerOf } from '../../../mfs/owners.ts';
+import { every } from '../../../ticks.ts';
 import { openPendingUnlocks } from './pending-unlocks.ts';
 
 export interface ManagerOptions {
@@ -70,10 +71,10 @@ export function lockManager({ link, directory, boot, isLost, grant, log }: Manag
   const pendingUnlocks = openPendingUnlocks(directory);
   const flushUnlocks = (home: number) =>
     pendingUnlocks.flush(home, (request) => link.call(home, fileLockCall.name, request));
-  const flushTimer = setInterval(() => {
+  const stopFlushing = every(flushIntervalMs, () => {
     for (const home of pendingUnlocks.homes())
       if (!isLost(home)) flushUnlocks(home).catch((error: unknown) => logNoReply(home, error));
-  }, flushIntervalMs).unref();
+  });
   const ownerKey = (root: Ipv4, { svid, handle }: NlmLock): string => `${root} ${svid} ${handle.toString('hex')}`;
   const waitKey = (root: Ipv4, { lock, exclusive }: TestArguments): string =>
     `${ownerKey(root, lock)} ${lock.offset} ${lock.length} ${exclusive}`;
@@ -190,7 +191,7 @@ export function lockManager({ link, directory, boot, isLost, grant, log }: Manag
     program,
     close() {
       isClosed = true;
-      clearInterval(flushTimer);
+      stopFlushing();
       for (const key of [...waits.keys()]) endWait(key);
     },
   };

@@ -19,7 +19,7 @@ export interface LockServiceOptions {
 }
 
 export function serveLocks(
-  node: Pick<ThisNode, 'self' | 'link' | 'now' | 'after' | 'log'>,
+  node: Pick<ThisNode, 'self' | 'link' | 'now' | 'every' | 'log'>,
   { locks, boot, isGone }: LockServiceOptions,
 ): void {
   const { self, link, now, log } = node;

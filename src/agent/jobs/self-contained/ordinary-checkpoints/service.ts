@@ -22,7 +22,7 @@ import { waitUntil } from './frozen-tree.ts';
 import { OrdinaryJob, type OrdinaryJobOptions } from './job.ts';
 import { readRecord } from './record.ts';
 
-const roundIntervalMs = 500;
+const roundIntervalMs = 1000;
 const supersededCheckIntervalMs = 10_000;
 const restoreTimeoutMs = 170_000;
 
