@@ -13,7 +13,6 @@ const readAnswer = objectParser(() => ({ rejection: optional(readRejection.schem
 /** Returns undefined if the file is accepted or no server runs. Throws `FarmError` `serve.*`. */
 export async function fetchRejection(directory: string): Promise<Rejection | undefined> {
   const answer = await callServer(directory, rejectionPath, timeoutMs);
-  // Servers before 0.5.0 lack the route.
-  if (answer === undefined || answer.status === 404) return undefined;
+  if (answer === undefined) return undefined;
   return parseControlResponse(answer, readAnswer).rejection;
 }

@@ -36,11 +36,6 @@ it('names both versions and what to run, and still runs the old build', () => {
   expect(farm('doctor')).toEqual({ ...silent, stderr: expect.stringMatching(warning) });
 });
 
-it('warns of a build that is too old to record its version', () => {
-  rmSync(join(clone, 'dist/cli/version'));
-  expect(farm('--version').stderr).toContain('the build of an earlier source');
-});
-
 it('says nothing after a build', () => {
   expect(run(command, '--version')).toMatchObject({ status: 0, stderr: '' });
 });
@@ -56,10 +51,8 @@ it('says only that a fresh clone is not built', () => {
   expect(farm()).toMatchObject({ status: 2, stderr: expect.stringMatching(/^farm: the program is not built/) });
 });
 
-it('still runs the old build on an old Node.js, but refuses a new one there', () => {
+it('refuses an old Node.js', () => {
   write('older.cjs', "Object.defineProperty(process.versions, 'node', { value: '20.19.2' });");
   const onOldNode = () => run('--require', join(clone, 'older.cjs'), join(clone, 'bin/farm'), '--json');
-  expect(onOldNode()).toEqual(silent);
-  write('dist/cli/version', '2.0.0');
   expect(onOldNode()).toEqual({ status: 2, stdout: '', stderr: expect.stringMatching(/20.19.2, which is too old/) });
 });

@@ -7,9 +7,8 @@ import type { Problem } from '../../nodes/machines/status-response.ts';
 /** The text comes before the table, and is wrapped, since `--watch` cuts what does not fit the screen. */
 export function stuckBootsText({ nodes, problems = [] }: FarmStatus): string {
   const alike = new Map<string, string[]>();
-  for (const { name, stage, problem } of nodes) {
-    // An older server gives no cause.
-    if (problem === undefined || (problem.cause === undefined && stage !== 'dhcp' && stage !== 'loader')) continue;
+  for (const { name, problem } of nodes) {
+    if (problem?.cause === undefined) continue;
     const text = problemText(problem);
     alike.getOrInsert(text, []).push(name);
   }

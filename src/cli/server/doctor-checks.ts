@@ -97,7 +97,7 @@ export const coreChecks: readonly DoctorCheck<CoreContext>[] = [
   ({ facts }) => [clockFinding(facts)],
   () => unitFindings(unitsDirectory, farmCommandLine()),
   ({ farm, status, facts: { isServiceEnabled: isService = false }, trial }) =>
-    upgradeFindings(farm, status, gatherUpgradeFacts(farm, trial, { builtinOverlays, version: version(), isService })),
+    upgradeFindings(status, gatherUpgradeFacts(farm, trial, { builtinOverlays, version: version(), isService })),
   ({ farm, trial }) => ineffectiveOverlayFindings(farm, trial),
   ({ farm, trial }) => ineffectiveImageFindings(farm, trial),
   ({ farm, trial }) => deviceFindings(farm, trial),

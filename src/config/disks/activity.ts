@@ -1,5 +1,5 @@
 // The load on the disks that NFS serves, as the running server reports it to /metrics and `farm doctor`.
-import { anyList, anyText, nonNegative, object, objectParser, withDefault } from '../../base/json/schemas.ts';
+import { anyList, anyText, nonNegative, object, objectParser } from '../../base/json/schemas.ts';
 import { readBottleneck } from './bottleneck.ts';
 
 /** A GET endpoint of the control socket. */
@@ -25,9 +25,10 @@ export const readDiskActivity = objectParser(() => ({
   disks: anyList(readDisk.schema),
   /** The longest time for which an NFS process has owed its report; 0 if all have answered. */
   unresponsiveSeconds: nonNegative,
-  /** Those of the last day. An older server sends neither these nor the number of its NFS processes. */
-  bottlenecks: withDefault(anyList(readBottleneck.schema), []),
-  processes: withDefault(nonNegative, 1),
+  /** Those of the last day. */
+  bottlenecks: anyList(readBottleneck.schema),
+  /** The number of NFS processes. */
+  processes: nonNegative,
 }));
 export type DiskActivity = ReturnType<typeof readDiskActivity>;
 

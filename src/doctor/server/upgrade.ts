@@ -1,6 +1,5 @@
 // Names the steps of an upgrade that are left on this farm, for `farm doctor` (docs/server/upgrading.md).
-import { neighbourMac } from '../../base/network/neighbours.ts';
-import { type Farm, macsOf, type Node } from '../../config/farm.ts';
+import type { Farm } from '../../config/farm.ts';
 import { foldNames } from '../../config/host-range.ts';
 import { hasOutdatedAgent } from '../../nodes/machines/outdated-agents.ts';
 import { type FarmStatus, isReporting } from '../../nodes/machines/status.ts';
@@ -17,7 +16,6 @@ export interface UpgradeFacts {
   readonly isService: boolean;
   /** The paths on the nodes at which the farm's overlay takes the place of a built-in file. */
   readonly overriddenPaths: readonly string[];
-  readonly neighbourMac: typeof neighbourMac;
 }
 
 interface Installation extends Pick<UpgradeFacts, 'version' | 'isService'> {
@@ -37,15 +35,14 @@ export function gatherUpgradeFacts(
     version,
     isService,
     overriddenPaths: own.filter((path) => builtin.has(path)).map((path) => `/${plainPath(path)}`),
-    neighbourMac,
   };
 }
 
 /** The findings are in the order in which to act on them. */
-export function upgradeFindings(farm: Farm, status: Status, facts: UpgradeFacts): readonly Finding[] {
+export function upgradeFindings(status: Status, facts: UpgradeFacts): readonly Finding[] {
   // Nodes get their agents from the running server, and their images can wait.
   if (status.serving && status.version !== facts.version)
-    return [...hiddenMacFindings(farm, status, facts), ...overrideFindings(facts), oldServerFinding(status, facts)];
+    return [...overrideFindings(facts), oldServerFinding(status, facts)];
   return agentFindings(status, facts);
 }
 
@@ -68,29 +65,6 @@ function overrideFindings({ overriddenPaths }: UpgradeFacts): readonly Finding[]
       state: 'warn',
       message: `your overlay has its own versions of built-in files, which an upgrade does not change: ${overriddenPaths.join(' ')}`,
       hint: 'compare them with the new built-in files: farm overlay diff all',
-    },
-  ];
-}
-
-/** A server older than 0.6.0 serves a node behind any MAC address, and the new one would take it for a stranger. */
-function hiddenMacFindings(farm: Farm, status: Status, facts: UpgradeFacts): readonly Finding[] {
-  if (status.version !== undefined) return [];
-  const running = new Set(status.nodes.filter(isReporting).map(({ name }) => name));
-  const isHidden = (node: Node): boolean => {
-    if (!node.network.checksMacs || node.mac === undefined || !running.has(node.name)) return false;
-    const seen = facts.neighbourMac(node.address, node.network.link.interface);
-    return seen !== undefined && !macsOf(node).includes(seen);
-  };
-  const names = farm.nodes.filter(isHidden).map(({ name }) => name);
-  if (names.length === 0) return [];
-  return [
-    {
-      check,
-      state: 'warn',
-      message: `${foldNames(names)}: the server sees a MAC address that farm.yaml does not list for the node, so the new server would not serve it`,
-      hint:
-        "before the restart, add that NIC to the node's `mac` (ip neigh shows it); behind a bridge that replaces MAC addresses, " +
-        'set `check_mac: false` in the network instead (farm docs reference/boot#addresses-from-another-dhcp-server)',
     },
   ];
 }

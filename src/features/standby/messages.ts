@@ -9,8 +9,8 @@ export const requestSchema = z.object({
   step: z.enum(['prepare', 'check', 'update']),
   password: z.string().min(1),
   term: z.number().int(),
-  /** How many copies this server's state has sent. A server of 0.3.0 does not count. */
-  syncs: z.number().int().optional(),
+  /** How many copies this server's state has sent. */
+  syncs: z.number().int(),
   addresses: z.array(z.object({ network: z.string(), nic: z.string(), address: ipv4, prefix: z.number().int() })),
   /** The backup's id, which `update` needs. */
   backup: z.string().min(8).optional(),

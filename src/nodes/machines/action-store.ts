@@ -94,8 +94,7 @@ export class BootActions {
     const machines = new Set(farm.nodes.map(identityText));
     for (const [machine, ordered] of [...this.state.ordered]) {
       if (machines.has(machine)) continue;
-      // Older journals name the node instead of its identity.
-      const successor = farm.nodes.find((node) => node.name === machine || identityTexts(node).includes(machine));
+      const successor = farm.nodes.find((node) => identityTexts(node).includes(machine));
       if (successor === undefined) this.log('info', 'action.forgotten', { machine });
       else if (!this.state.ordered.has(identityText(successor)))
         this.recordIfPossible({ node: identityText(successor), ordered }, successor.name);

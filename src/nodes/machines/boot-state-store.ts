@@ -41,8 +41,8 @@ const machineSchema = z
     lastSeen: z.number(),
     address: addressSchema,
     detail: detailSchema,
-    failedBoots: z.number().default(0),
-    reached: z.partialRecord(stageSchema, z.number()).default({}),
+    failedBoots: z.number(),
+    reached: z.partialRecord(stageSchema, z.number()),
   })
   .transform(({ bootedAt, address, detail, ...machine }): SeenMachine => ({ ...machine, bootedAt, address, detail }));
 const entrySchema: z.ZodType<Entry> = z.union([observationSchema, z.object({ machine: machineSchema })]);

@@ -139,6 +139,6 @@ export const readStatus = objectParser(() => ({
   cpuKinds: optional(anyList(readCpuKind.schema)),
   /** The name of the trust policy that the running server applies. */
   trust: optional(text),
-  /** The running server's version of farm. Absent before 0.6.0. */
+  /** The running server's version of farm. */
   version: optional(text),
 }));

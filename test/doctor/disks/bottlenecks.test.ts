@@ -1,7 +1,7 @@
 // What farm doctor says about the limits of NFS, and which cures it offers.
 import { expect, it } from 'vitest';
 import { parseFarm } from '../../../src/config/config.ts';
-import { noDiskActivity, readDiskActivity } from '../../../src/config/disks/activity.ts';
+import { noDiskActivity } from '../../../src/config/disks/activity.ts';
 import type { Bottleneck } from '../../../src/config/disks/bottleneck.ts';
 import { bottleneckFindings, type SpeedFacts } from '../../../src/doctor/disks/bottlenecks.ts';
 import { haSetting } from '../../support/ha-chapter.ts';
@@ -91,8 +91,4 @@ it('a finding ends with its cure in farm.yaml', () => {
   const withAsync = plain.replace('[/home]', '[{ path: /home, async: true }]');
   expect(findings([loop, flushes], { yaml: withAsync })).toMatchObject([{ check: 'NFS speed' }]);
   expect(findings([loop], { yaml: `${plain}nfsd: [/home]` })).toEqual([]);
-});
-
-it('an older server reports no limits', () => {
-  expect(readDiskActivity({ disks: [], unresponsiveSeconds: 0 }).bottlenecks).toEqual([]);
 });

@@ -3,7 +3,6 @@ import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
-import { parseMac } from '../../../src/base/addresses.ts';
 import { builtinOverlays } from '../../../src/cli/package.ts';
 import { agentProtocol } from '../../../src/cluster/protocol.ts';
 import { parseFarm } from '../../../src/config/config.ts';
@@ -11,8 +10,8 @@ import { gatherUpgradeFacts, type UpgradeFacts, upgradeFindings } from '../../..
 import type { NodeStatus } from '../../../src/nodes/machines/status-response.ts';
 import { trialOverlay } from '../../../src/overlays/farm-overlay.ts';
 
-const config = (network = '') => `name: lab
-networks: { main: { interface: eth1, address: 10.11.0.1/24, ${network} } }
+const config = () => `name: lab
+networks: { main: { interface: eth1, address: 10.11.0.1/24 } }
 nodes:
   n1: { id: 1, mac: "52:54:00:00:00:01", ip: 10.11.0.11 }
   n2: { id: 2, mac: "52:54:00:00:00:02", ip: 10.11.0.12, root: ram }
@@ -23,18 +22,16 @@ const node = (name: string, version: string, stage: NodeStatus['stage'] = 'up') 
 const oldNodes = [node('n1', '0.5.0'), node('n2', '0.5.0')];
 
 interface Situation extends Partial<UpgradeFacts> {
-  readonly network?: string;
   /** Undefined for a server that does not tell its version. */
   readonly server: string | undefined;
   readonly serving?: boolean;
   readonly nodes?: readonly NodeStatus[];
 }
 
-function findings({ network, server, serving = true, nodes = oldNodes, ...facts }: Situation) {
+function findings({ server, serving = true, nodes = oldNodes, ...facts }: Situation) {
   return upgradeFindings(
-    parseFarm(config(network), '/lab'),
     { serving, version: server, nodes },
-    { version: '0.6.0', isService: true, overriddenPaths: [], neighbourMac: () => undefined, ...facts },
+    { version: '0.6.0', isService: true, overriddenPaths: [], ...facts },
   );
 }
 
@@ -72,18 +69,6 @@ it("only those of the farm's files count as overriding that have a built-in one'
   const installation = { builtinOverlays, version: '0.6.0', isService: true };
   const facts = gatherUpgradeFacts(farm, trialOverlay(farm, directory, builtinOverlays), installation);
   expect(facts.overriddenPaths).toEqual(['/etc/resolv.conf']);
-});
-
-it.each([
-  ['dhcp: proxy', undefined, ['n2']],
-  ['dhcp: off', undefined, ['n2']],
-  ['dhcp: proxy, check_mac: false', undefined, []],
-  ['dhcp: full', undefined, []],
-  ['dhcp: proxy', '0.7.0', []],
-])('with %s and a server of version %s, the nodes behind another MAC address are %j', (network, server, names) => {
-  const neighbourMac = () => parseMac('52:54:00:00:00:01');
-  const warnings = findings({ network, server, neighbourMac }).filter(({ hint }) => hint?.includes('check_mac'));
-  expect(warnings.map(({ message }) => message.split(':')[0])).toEqual(names);
 });
 
 it('old agents are no warning', () => {

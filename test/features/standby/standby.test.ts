@@ -64,7 +64,7 @@ it.each([
 
 describe('a machine that is asked to be the standby', () => {
   const prepare = (directory: string, password: string, term: number) =>
-    receive(directory, { step: 'prepare', password, term, addresses: [], ageMs: 0 }, '1.0.0', systemClock);
+    receive(directory, { step: 'prepare', password, term, syncs: 0, addresses: [], ageMs: 0 }, '1.0.0', systemClock);
 
   it('keeps its copy from a farm that was installed again, and from an earlier server', async () => {
     const store = new StandbyStore(newDirectory());

@@ -1,16 +1,7 @@
 // Tests that the Debian package is reproducible, follows Debian's layout, and runs. For a clean Debian 13, use npm run
 // test:deb.
 import { execFile, execFileSync, spawnSync } from 'node:child_process';
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  readlinkSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -194,23 +185,18 @@ describe('the Debian package', () => {
     expect(withNodes(chooser(), versions)).toEqual({ status: 2, stdout: '', stderr });
   });
 
-  const namedNodes = ['/usr/bin/node', '/usr/local/bin/node', '/root/.nvm/versions/node/v20.19.0/bin/node'];
-  it.each(namedNodes)('lets the units that run the package by %s choose a Node.js, and changes no other', (node) => {
-    const system = mkdtempSync(join(work, 'system-'));
-    const units = join(system, 'etc/systemd/system');
-    const other = 'ExecStart=/usr/bin/node /opt/farm/bin/farm serve\n';
-    mkdirSync(units, { recursive: true });
-    writeFileSync(join(units, 'farm.service'), `ExecStart=${node} /usr/share/farm/bin/farm -C /srv/a serve\n`);
-    writeFileSync(join(units, 'other.service'), other);
-    const postinst = dpkg('-I', deb, 'postinst').replace('/run/systemd/system', join(system, 'absent'));
-    const env = { ...process.env, DPKG_ROOT: system };
-    const configure = () => execFileSync('sh', ['-c', postinst, 'sh', 'configure', '0.5.0'], { encoding: 'utf8', env });
-    expect(configure()).toContain('farm.service now names /usr/libexec/farm/node');
-    expect(configure()).not.toContain('now names');
-    expect(readFileSync(join(units, 'farm.service'), 'utf8')).toBe(
-      'ExecStart=/usr/libexec/farm/node /usr/share/farm/bin/farm -C /srv/a serve\n',
-    );
-    expect(readFileSync(join(units, 'other.service'), 'utf8')).toBe(other);
+  it.each([
+    ['sealed: true\nusers_from_server: 1000-1999\n', 1],
+    ['sealed: true\nusers_from_server:\n  uids: 1000-1999\n  # passwords: true\n', 1],
+    ['sealed: true\nusers_from_server: { uids: 1000-1999, passwords: true }\n', 0],
+    ['sealed: false\nusers_from_server: 1000-1999\n', 0],
+  ])('before an upgrade of a farm with %j, ends with %i', (text, status) => {
+    const farm = mkdtempSync(join(work, 'farm-'));
+    writeFileSync(join(farm, 'farm.yaml'), text);
+    // The rest of the script concerns this machine's running servers.
+    const [checks = ''] = dpkg('-I', deb, 'preinst').replace('/srv/farm', farm).split('# A running server');
+    const stderr = status === 0 ? '' : expect.stringContaining('passwords: true');
+    expect(withNodes(checks, { own: 'v26.1.0' }, 'upgrade')).toEqual({ status, stdout: '', stderr });
   });
 
   it('runs from its unpacked location', () => {
