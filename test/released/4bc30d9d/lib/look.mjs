@@ -118,8 +118,6 @@ async function lookAtUpdate() {
 async function lookAtTrees() {
   await conflicts('');
   await command('private conflicts n2 /opt --diff --json', { pick: ([{ diff }]) => diff.match(/^[-+]of .*/gm) });
-  const findings = parsed((await ask(farm, ['doctor', '--json'])).out);
-  said['stored notice'] = findings.filter?.(({ says }) => says.includes('.unconfirmed')).map(({ state }) => state);
   edit(', /opt/kept-so-far', '');
   await served(lookAtStoredTrees, lookAtUpdate);
 }
@@ -161,7 +159,7 @@ async function lookAtServices() {
   said.openapi = apiLines((await request('/api/v1/openapi.json')).body);
 
   const lackingDevices = [{ kind: 'network', id: '10ec:8127', driver: 'r8169', firmware: 'rtl_nic/rtl8127a-1.fw' }];
-  await report('laptop', { id: 4, seen: [], missingMounts: ['/home'], lackingDevices, lacksCriu: true });
+  await report(farm, 'laptop', { id: 4, seen: [], missingMounts: ['/home'], lackingDevices, lacksCriu: true });
   const { nodes, problems = [] } = (await request('/status')).body;
   const { agent = {} } = nodes.find(({ name }) => name === 'laptop');
   said.report = {

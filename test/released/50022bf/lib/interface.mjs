@@ -217,7 +217,7 @@ const job = {
 };
 const hardware = { sockets: 1, cores: 8, threads: 2, memoryMiB: 11_900, features: ['amd', 'avx2'] };
 const reportOfN1 = () =>
-  report('n1', {
+  report(farm, 'n1', {
     failedUnits: ['home.mount'],
     linkSpeed: 100,
     people: [1001],

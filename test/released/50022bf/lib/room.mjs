@@ -6,6 +6,11 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import manifest from '../../../../package.json' with { type: 'json' };
+import { nonceHeader, signatureHeader, signReport } from '../../../../src/cluster/messages/server/signature.ts';
+import { agentProtocol } from '../../../../src/cluster/protocol.ts';
+import { readKey } from '../../../../src/config/edit/key-file.ts';
+import { nodesKey } from '../../../../src/overlays/values.ts';
 import { tookUpgradeStep } from '../../lib/upgrade-step.mjs';
 import { env, machines, makeWorld, nfs, server } from '../../lib/world.mjs';
 
@@ -81,43 +86,48 @@ export async function request(
   };
 }
 
-/** Sends the report that an agent of 50022bf sends: nodes keep their agent until they boot. */
-export function report(name, more = {}) {
+/** Sends a signed report as today's agent does, since the checks need a running node. */
+export async function report(farm, name, more = {}) {
   const id = ['n1', 'n2', 'kiosk'].indexOf(name) + 1;
   const flags = { stay: false, lstay: false, block: false, quiet: false, nomfs: false, expel: false };
   const measures = {
-    ...{
-      load: 50,
-      utilization: 0.5,
-      memory: { total: 2 ** 30, free: 2 ** 29, usable: 2 ** 28, swapTotal: 0, swapFree: 0 },
-    },
-    ...{ rates: { networkIn: 1, networkOut: 2, diskRead: 3, diskWrite: 4 }, pressure: { cpu: 1, memory: 2, io: 3 } },
+    load: 50,
+    utilization: 0.5,
+    memory: { total: 2 ** 30, free: 2 ** 29, usable: 2 ** 28, swapTotal: 0, swapFree: 0 },
+    rates: { networkIn: 1, networkOut: 2, diskRead: 3, diskWrite: 4 },
+    pressure: { cpu: 1, memory: 2, io: 3 },
   };
+  const { version } = manifest;
   const body = {
-    ...{
-      name,
-      id,
-      incarnation: 9,
-      stage: 'up',
-      system: 'running',
-      uptime: 100,
-      load: 50,
-      cpus: 2,
-      memory: { total: 2 ** 30, available: 2 ** 29 },
-    },
-    ...{
-      counts: { unknown: 0, alive: 0, suspect: 0, dead: 0, left: 0 },
-      members: [],
-      version: '0.1.0',
-      takesJobs: true,
-      failedUnits: [],
-    },
-    seen: [
-      { id, state: 'alive', age: 0, facts: { flags, guests: 0, version: '0.1.0', speed: 10_000, cpus: 2, measures } },
-    ],
+    name,
+    id,
+    incarnation: 9,
+    stage: 'up',
+    system: 'running',
+    uptime: 100,
+    load: 50,
+    cpus: 2,
+    memory: { total: 2 ** 30, available: 2 ** 29 },
+    counts: { unknown: 0, alive: 0, suspect: 0, dead: 0, left: 0 },
+    members: [],
+    version,
+    protocol: agentProtocol,
+    takesJobs: true,
+    failedUnits: [],
+    people: [],
+    uses: [],
+    jobs: [],
+    hardware: { sockets: 1, cores: 8, threads: 2, memoryMiB: 11_900, features: ['amd', 'avx2'] },
+    seen: [{ id, state: 'alive', age: 0, facts: { flags, guests: 0, version, speed: 10_000, cpus: 2, measures } }],
     ...more,
   };
-  return request('/agent/report', { from: name, method: 'POST', body });
+  const send = (nonce) => {
+    const signature = signReport(nodesKey(readKey(farm.directory)), nonce, Buffer.from(JSON.stringify(body)));
+    const headers = [`${nonceHeader}: ${nonce}`, `${signatureHeader}: ${signature}`];
+    return request('/agent/report', { from: name, method: 'POST', body, headers });
+  };
+  const { head } = await send('none');
+  return send(new RegExp(`^${nonceHeader}: (\\w+)`, 'm').exec(head)?.[1]);
 }
 
 /** Returns the first result of `look` that is neither undefined nor false, or that of its last try. */

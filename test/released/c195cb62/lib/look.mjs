@@ -146,7 +146,7 @@ async function lookAtServices() {
   said.openapi = apiLines((await request('/api/v1/openapi.json')).body);
   const metrics = String((await request('/metrics', { token })).body).replace(/="[^"]*"/g, '');
   said.metrics = [...new Set(metrics.match(/(?<=^# TYPE )farm_(disk|nfs)_.*|^farm_disk_(?!busy)\S+/gm))];
-  await report('n1', { image: 'school/000000000000' });
+  await report(farm, 'n1', { image: 'school/000000000000' });
   const { trust, nodes } = (await request('/status')).body;
   said.status = { trust, nextImage: nodes[0].nextImage, image: nodes[0].agent?.image };
 }
