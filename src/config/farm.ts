@@ -228,6 +228,11 @@ export function tagClient(
   };
 }
 
+/** Like `tagClient`, for a node that is no longer in farm.yaml. Only its name can match. */
+export function orphanTagClient(name: string): TagClient {
+  return { address: '0.0.0.0' as Ipv4, host: name, fqdn: name, mac: undefined, groups: [] };
+}
+
 /** Returns a machine's configured MAC addresses, primary first. */
 export function macsOf({ mac, otherMacs = [] }: Pick<NodeIdentity, 'mac' | 'otherMacs'>): readonly Mac[] {
   return mac === undefined ? [] : [mac, ...otherMacs];

@@ -11,7 +11,7 @@ import type { ConfigWarning, Farm, Node } from './farm.ts';
 /** The selector for all nodes. */
 export const everyNode = 'all';
 
-/** Returns why a new node cannot use this name, or undefined. Farms created by older versions may already use it. */
+/** Returns why a new node cannot use this name, or undefined. An existing node may have it all the same. */
 export function ambiguousName(name: string): string | undefined {
   return name.toLowerCase() === everyNode
     ? `${name} is the word for all nodes in every command: choose another name`

@@ -97,7 +97,7 @@ async function carryOut(
   const { action, paths, onlyConflicts } = request;
   const node = requireNode(farm, request.node);
   if (action === 'undo') return undoRevert(store, clock.now());
-  const options = { history: imageHistory(farm.directory, images), isDryRun: action === 'dry-run' };
+  const options = { history: imageHistory(images), isDryRun: action === 'dry-run' };
   if (action !== 'keep' && !onlyConflicts) {
     const next = currentBase(images, node) ?? store.base;
     return revertPaths(store, paths, clock.now(), { ...options, next, mountPoints: mountPoints(node) });
@@ -141,7 +141,7 @@ export async function changeClosedTree(context: TreeContext, request: TreeReques
   if (isHeld(farm.directory))
     throw new FarmError('private.refused', 'a backup is reading the private trees', 'try again when it has ended');
   const directory = privateDirectory(farm.directory, node.name);
-  const history = imageHistory(farm.directory, images);
+  const history = imageHistory(images);
   const store = await runCooperatively(
     PrivateStore.opening(directory, base, tagClient(farm, node), undefined, history),
   );

@@ -15,8 +15,14 @@ const clockSlackMs = 600_000;
 const firstCallMs = 30_000;
 
 export function recordTrustInForce(directory: string): void {
-  if (!hasServed(directory) || trustInForce(directory) !== undefined) return;
-  recordTrust(directory, wasSealed(directory) ? 'sealed' : 'open');
+  const trust = trustInForce(directory) ?? trustOfBootedNodes(directory);
+  if (trust !== undefined) recordTrust(directory, trust);
+}
+
+/** Returns undefined for a farm that has never served. */
+export function trustOfBootedNodes(directory: string): string | undefined {
+  if (!hasServed(directory)) return undefined;
+  return wasSealed(directory) ? 'sealed' : 'open';
 }
 
 /** A server creates state/tunnels when it seals the farm, and writes to it at each sealed boot. */
@@ -24,6 +30,9 @@ function wasSealed(directory: string): boolean {
   const tunnels = statSync(join(stateDirectory(directory), 'tunnels'), { throwIfNoEntry: false });
   if (tunnels === undefined) return false;
   const withRoots = readObserved(directory).machines.filter(({ reached }) => reached.root !== undefined);
+  // A file that was made after all those boots tells nothing about them, unless it is a copy that has kept its mtime.
+  const isNewer = withRoots.length > 0 && withRoots.every(({ bootedAt = 0 }) => bootedAt < tunnels.birthtimeMs);
+  if (isNewer && tunnels.mtimeMs >= tunnels.birthtimeMs) return asksForSeal(directory);
   // In a farm that is not meant to be sealed, a later boot shows that a trial of the seal has been taken back.
   const slackMs = asksForSeal(directory) ? clockSlackMs : firstCallMs;
   return withRoots.every(({ bootedAt = 0 }) => bootedAt < tunnels.mtimeMs + slackMs);

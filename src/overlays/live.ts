@@ -61,6 +61,8 @@ export interface LiveFarmOptions {
   readonly accounts?: string;
   /** True for the server, which keeps the history of accounts and the trust policy in force. */
   readonly keepsHistory?: boolean;
+  /** The policy in force, if a full disk has kept it from being recorded. */
+  readonly unrecordedTrust?: string | undefined;
   /** Reloads the farm; the server uses a worker process. */
   readonly readAgain?: (request: FarmReadRequest) => Promise<FarmReading>;
 }
@@ -106,9 +108,9 @@ export class LiveFarm {
     this.options = options;
     this.directory = options.directory;
     this.key = readKey(options.directory);
-    if (options.keepsHistory === true) this.trust = trustInForce(options.directory);
+    if (options.keepsHistory === true) this.trust = options.unrecordedTrust ?? trustInForce(options.directory);
     this.current = this.applyReading(readFarm(this.nextRequest()));
-    this.keepTrust();
+    if (options.unrecordedTrust === undefined) this.keepTrust();
     this.keepServers(this.current.farm);
   }
 

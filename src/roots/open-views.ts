@@ -228,7 +228,7 @@ export class OpenViews {
     const replay = () => {
       // A shutdown does not wait for all the trees in the queue.
       if (isForCall) this.abandonCallIfClosed();
-      const history = imageHistory(directory, this.images);
+      const history = imageHistory(this.images);
       return PrivateStore.opening(privateDirectory(directory, node.name), base, client, this.privateFiles, history);
     };
     const schedule = (wait: DiskWait) => this.privateFiles.disk.run('change', wait, { client: node.address, uid: 0 });

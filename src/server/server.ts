@@ -8,7 +8,7 @@ import { controlSocket, stateDirectory } from '../config/directory.ts';
 import { requireBootDisks } from '../config/disks/missing.ts';
 import { readKey } from '../config/edit/key-file.ts';
 import { prepareLentNode } from '../image-store/outdated-images.ts';
-import { migrate } from '../migrations/migrate.ts';
+import { convertAtStart } from '../migrations/at-start.ts';
 import { announceAddresses, watchAddresses, withAddressHint } from './address-watch.ts';
 import { prepareLeases, startDhcp } from './dhcp-service.ts';
 import { watchDisks } from './disk-watch.ts';
@@ -79,7 +79,7 @@ export async function startFarmServer(options: FarmServerOptions): Promise<Servi
   };
   try {
     const { directory, log, clock } = options;
-    migrate(directory);
+    const converted = convertAtStart(options);
     lendNode(directory, log);
     const stateWatch = new StateWatch(
       directory,
@@ -87,7 +87,7 @@ export async function startFarmServer(options: FarmServerOptions): Promise<Servi
       log,
     );
     running.core.push(stateWatch);
-    wiring = new Wiring(options, () => stateWatch.obstacles);
+    wiring = new Wiring({ ...options, ...converted }, () => stateWatch.obstacles);
     await startServices(wiring, options, running);
   } catch (error) {
     await close();

@@ -65,6 +65,17 @@ it.each([
 });
 
 it.each([
+  ['name: lab', 'open'],
+  ['sealed: true', 'sealed'],
+])('takes a farm with `%s`, which was copied without its times, for one that is %s', async (line, trust) => {
+  const directory = farmWith({ tunnels: '' });
+  writeFileSync(join(directory, 'farm.yaml'), `${line}\n`);
+  await noteBoot(directory, sealedAtMs, ['dhcp', 'root']);
+  migrate(directory);
+  expect(trustInForce(directory)).toBe(trust);
+});
+
+it.each([
   [0o600, 0o600],
   [0o644, 0o644],
 ])('gives a packed root a mode that follows from those of its files (%#)', async (mode, packedMode) => {

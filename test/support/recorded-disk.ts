@@ -81,6 +81,25 @@ export class RecordedDisk {
         const of = this.names.get(resolved(path));
         if (of !== undefined) this.steps.push({ kind: 'mode', of, mode });
       },
+      fchmodSync: (fd: number, mode: number) => {
+        real.fchmodSync(fd, mode);
+        const of = this.open.get(fd);
+        if (typeof of === 'number') this.steps.push({ kind: 'mode', of, mode });
+      },
+      // Node.js writes a string without calling `writeSync`.
+      writeFileSync: (...[file, data, options]: Parameters<typeof real.writeFileSync>) =>
+        real.writeFileSync(
+          file,
+          typeof file === 'number' && typeof data === 'string' ? Buffer.from(data) : data,
+          options,
+        ),
+      linkSync: (from: string, to: string) => {
+        real.linkSync(from, to);
+        const file = this.names.get(resolved(from));
+        if (file === undefined) return;
+        this.names.set(resolved(to), file);
+        this.steps.push({ kind: 'name', of: dirname(resolved(to)), name: resolved(to), file });
+      },
       unlinkSync: (path: string) => {
         real.unlinkSync(path);
         this.unnamed(resolved(path));
@@ -124,6 +143,16 @@ export class RecordedDisk {
     this.calls = { ...noCalls };
     for (const known of [this.open, this.names, this.sizes]) known.clear();
     this.fault = fault;
+  }
+
+  /** Records a file that was on the disk before the recording. */
+  adopt(path: string): void {
+    const bytes = real.readFileSync(path);
+    const fd = fs.openSync(path, 'r');
+    this.written(fd, bytes, 0, bytes.length, 0);
+    for (const of of [this.open.get(fd) ?? 0, dirname(path)])
+      this.steps.push({ kind: 'synced', of, end: this.steps.length });
+    fs.closeSync(fd);
   }
 
   private unnamed(path: string): void {

@@ -20,6 +20,7 @@ const prototypes = {
   utimensat: 'int utimensat(int directory, const char *path, const void *times, int flags)',
   utimes: 'int utimes(const char *path, const void *times)',
   syncfs: 'int syncfs(int fd)',
+  flock: 'int flock(int fd, int operation)',
   // glibc has no function for this call before version 2.33.
   mknodat: 'long syscall(long number, long directory, const char *path, unsigned long mode, unsigned long device)',
 } as const;
@@ -138,6 +139,15 @@ export async function syncFileSystem(fd: number): Promise<void> {
   check('syncfs', await call('syncfs', fd));
   // On ext4 without a journal, syncfs(2) writes its last blocks after the disk's flush.
   await fsyncAsync(fd);
+}
+
+/** LOCK_SH and LOCK_EX of sys/file.h, each with LOCK_NB. */
+const flockOperations = { shared: 1 | 4, exclusive: 2 | 4 } as const;
+
+/** Locks an open file until it is closed. Returns false if another open file has a conflicting lock. */
+export function tryFlockSync(fd: number, kind: keyof typeof flockOperations): boolean {
+  const result = callSync('flock', fd, flockOperations[kind]);
+  return result !== -constants.errno.EAGAIN && check('flock', result) === 0;
 }
 
 /** Returns all extended attributes, as names and values. */

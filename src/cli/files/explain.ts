@@ -5,6 +5,7 @@ import type { ExplainedObject, ExplainedVersion } from '../../doctor/files/expla
 import { explainNode } from '../../doctor/files/explain-node.ts';
 import type { ExplainedComponent, PathExplanation } from '../../doctor/files/explain-path.ts';
 import { LiveFarm } from '../../overlays/live.ts';
+import { convertTreesFirst } from '../conversions.ts';
 import { farmDirectory, numberArgument } from '../options.ts';
 import { builtinOverlays } from '../package.ts';
 import { programFiles } from '../program-files.ts';
@@ -29,6 +30,7 @@ export function explainCommand(): Command {
     .option('--uid <uid>', 'look up the path as this user ID', id)
     .option('--gid <gid>', 'look up the path as this group ID', id)
     .option('--json', 'output as JSON')
+    .hook('preAction', convertTreesFirst)
     .action((node: string, path: string, options: ExplainOptions, command: Command) => {
       const directory = farmDirectory(command);
       const live = new LiveFarm({ directory, builtinOverlays, programFiles: programFiles(), log: () => {} });

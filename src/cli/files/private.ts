@@ -1,7 +1,6 @@
 // farm private: lists, compares and wipes the files that nodes have written.
 
 import { Command } from 'commander';
-import type { Ipv4 } from '../../base/addresses.ts';
 import { systemClock } from '../../base/clock.ts';
 import { FarmError } from '../../base/errors.ts';
 import { refuseMounts } from '../../base/files/remove-tree.ts';
@@ -9,7 +8,7 @@ import { silentLog } from '../../base/log.ts';
 import { printable } from '../../base/printable.ts';
 import { loadFarm } from '../../config/config.ts';
 import { privateDirectory } from '../../config/directory.ts';
-import { type Farm, tagClient } from '../../config/farm.ts';
+import { type Farm, orphanTagClient, tagClient } from '../../config/farm.ts';
 import { foldNames } from '../../config/host-range.ts';
 import { conflictCommands } from '../../conflicts/commands/private.ts';
 import { imageHistory } from '../../image-store/image-history.ts';
@@ -21,7 +20,7 @@ import { wipePrivate } from '../../roots/wipe-private.ts';
 import { type Difference, differences } from '../../vfs/private/difference.ts';
 import type { Quota } from '../../vfs/private/quota.ts';
 import { lastVersion, readPrivateOver } from '../../vfs/private/read-private.ts';
-import type { TagClient } from '../../vfs/tags/tags.ts';
+import { convertTreesFirst } from '../conversions.ts';
 import { type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
 import { farmDirectory } from '../options.ts';
 import { builtinOverlays } from '../package.ts';
@@ -54,7 +53,8 @@ export function privateCommand(): Command {
       wipeTrees(farmDirectory(command), nodes, options),
     );
   const command = new Command('private').description('manage private trees: files written by nodes');
-  for (const each of [list, diff, ...conflictCommands(), wipe]) command.addCommand(each);
+  const comparing = [diff, ...conflictCommands()].map((each) => each.hook('preAction', convertTreesFirst));
+  for (const each of [list, ...comparing, wipe]) command.addCommand(each);
   return command;
 }
 
@@ -151,7 +151,7 @@ function showDifferences(directory: string, name: string, path: string | undefin
     throw new FarmError('private.version-gone', `the image ${version} that ${name} has booted is gone`, hint);
   }
   const client = node === undefined ? orphanTagClient(name) : tagClient(farm, node);
-  const root = base && readPrivateOver(tree, base, client, imageHistory(directory, images));
+  const root = base && readPrivateOver(tree, base, client, imageHistory(images));
   const all = root === undefined ? [] : differences(root.state, root.base, client);
   const top =
     path === undefined
@@ -164,11 +164,6 @@ function showDifferences(directory: string, name: string, path: string | undefin
   report({ json }, found.map(record), () =>
     found.length === 0 ? `${name} has changed nothing${top === '' ? '' : ` in ${top}`}.\n` : table(found.map(line)),
   );
-}
-
-/** Tags for a node no longer in farm.yaml; only its name can match. */
-function orphanTagClient(name: string): TagClient {
-  return { address: '0.0.0.0' as Ipv4, host: name, fqdn: name, mac: undefined, groups: [] };
 }
 
 function record(difference: Difference): Difference {

@@ -64,7 +64,7 @@ export function citedText(directory: string, citation: string): string {
   );
 }
 
-/** Also accepts a page as links and older farm.yaml files write it: `../nodes/power.md`, `docs/nodes/power.md`. */
+/** Also accepts a page as links and comments write it: `../nodes/power.md`, `docs/nodes/power.md`. */
 function findPage(directory: string, path: string): string {
   const names = pageNames(directory);
   const wanted = path.replace(/^(?:\.\.?\/|docs\/)+/, '').replace(/\.md$/, '');

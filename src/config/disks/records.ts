@@ -17,7 +17,7 @@ export const disksFile = 'disks';
 const readSeen = objectParser(() => ({
   path: anyText,
   identity: text,
-  /** When a disk was first seen at this mount point, in milliseconds since the epoch. 0.3.0 did not record it. */
+  /** When a disk was first seen at this mount point, in milliseconds since the epoch, if that is known. */
   since: optional(integer),
 }));
 export type SeenDirectory = ReturnType<typeof readSeen>;

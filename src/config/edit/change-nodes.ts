@@ -125,7 +125,7 @@ export function assertDataMovable(
   if (held.length > 0 && reader !== undefined) {
     throw new FarmError(
       'node.serving',
-      `${reader} is backing up the private files of ${foldNames(held)}`,
+      `${reader.name} is backing up the private files of ${foldNames(held)}`,
       'try again when the backup has ended',
     );
   }

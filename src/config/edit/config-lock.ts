@@ -1,125 +1,124 @@
-// The farm.yaml lock: a symlink naming its holder, so that stale locks can be detected.
-import { lstatSync, readFileSync, readlinkSync, rmSync, symlinkSync } from 'node:fs';
+// Locks that keep farm's processes apart, such as that of farm.yaml. A lock is a file with flock(2), so the kernel frees
+// it when its holder ends. The holder creates the file, writes its name into it, and removes it before it lets go.
+import {
+  closeSync,
+  constants,
+  fchmodSync,
+  fchownSync,
+  fstatSync,
+  lstatSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { hostname } from 'node:os';
-import { join } from 'node:path';
+import { dirname } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { FarmError, systemCode, unlessError } from '../../base/errors.ts';
-import { listDirectory } from '../../base/files/list-directory.ts';
-import { bootId, processStartTime } from '../../base/process-start.ts';
+import { tryFlockSync } from '../../base/disk/system-calls.ts';
+import { FarmError, hasCode, unlessError } from '../../base/errors.ts';
 
-/** Longer than any edit of a large farm. */
+/** The wait for a lock, which is longer than any edit of a large farm. */
 const lockTimeoutMs = 10_000;
 const retryIntervalMs = 20;
-/** An unreadable lock is taken over after this long. Version 0.1.0 creates an empty file before writing its pid. */
-const unreadableLockTimeoutMs = 500;
-/** Host, pid, its start time and the boot id. Version 0.1.0 uses a regular file containing only the pid. */
-const holderPattern = /^(?:(\S*) )?(\d+)(?: (\d+) (\S+))?$/;
+/** How often `takeLock` starts again because another process has touched the file at the same moment. */
+const maxAttempts = 1000;
+const someCommand = 'another farm command';
 
-/**
- * Runs `change` under the lock `path`, waiting asynchronously. `change` is synchronous, so a process never meets its
- * own lock. Throws `FarmError` `config.locked` after `lockTimeoutMs`.
- */
+export interface LockHolder {
+  /** The subject of a sentence: `another farm command (pid 7)`. */
+  readonly name: string;
+  readonly hint: string;
+}
+
+/** Disposing releases the lock, if it was taken. */
+export interface LockAttempt extends Disposable {
+  /** Undefined if the lock was taken. */
+  readonly holder: LockHolder | undefined;
+}
+
+/** Runs `change` under the lock `path`, waiting asynchronously. Throws `config.locked` after `lockTimeoutMs`. */
 export async function underLock<Result>(
   path: string,
   change: () => Result,
   work = 'changing farm.yaml',
 ): Promise<Result> {
   for (let waited = 0; ; waited += retryIntervalMs) {
-    const holder = takeLock(path, waited >= unreadableLockTimeoutMs);
-    if (holder === undefined) {
-      try {
-        return change();
-      } finally {
-        rmSync(path, { force: true });
-      }
-    }
-    if (waited >= lockTimeoutMs) {
-      throw new FarmError(
-        'config.locked',
-        `${holder} is ${work}`,
-        `try again when that command has ended; if it is no longer running, remove its lock: ${path}`,
-      );
-    }
+    using lock = takeLock(path);
+    if (lock.holder === undefined) return change();
+    if (waited >= lockTimeoutMs)
+      throw new FarmError('config.locked', `${lock.holder.name} is ${work}`, lock.holder.hint);
     await delay(retryIntervalMs);
   }
 }
 
-/** Takes a free or stale lock and returns undefined; otherwise describes the holder. */
-export function takeLock(path: string, isUnreadableStale = false): string | undefined {
+/** Takes a lock without waiting. A process that holds it already is refused like any other. */
+export function takeLock(path: string): LockAttempt {
+  for (let attempt = 0; attempt < maxAttempts; attempt++) {
+    const taken = created(path);
+    if (taken !== undefined) return taken;
+    const holder = lockHolder(path);
+    if (holder !== undefined) return refused(holder);
+    removeIfFree(path);
+  }
+  return refused(named(someCommand));
+}
+
+function refused(holder: LockHolder): LockAttempt {
+  return { holder, [Symbol.dispose]() {} };
+}
+
+/** Returns undefined if the file exists, or if another process has taken the new one for a leftover. */
+function created(path: string): LockAttempt | undefined {
+  const fd = unlessError(['EEXIST'], () => openSync(path, 'wx', 0o600));
+  if (fd === undefined) return undefined;
+  using undo = new DisposableStack();
+  undo.defer(() => closeSync(fd));
+  if (!locksFileAt(path, fd)) return undefined;
+  undo.defer(() => rmSync(path, { force: true }));
+  // Whoever can open the file can block the lock, so that is only for those whom the directory belongs to.
+  fchmodSync(fd, 0o660);
+  const { uid, gid } = statSync(dirname(path));
+  unlessError(['EPERM', 'EINVAL'], () => fchownSync(fd, process.geteuid?.() === 0 ? uid : -1, gid));
+  // The name is only for messages, so a full disk does not prevent the lock.
+  unlessError(['ENOSPC', 'EDQUOT'], () => writeFileSync(fd, `${hostname()} ${process.pid}`));
+  const release = undo.move();
+  return { holder: undefined, [Symbol.dispose]: () => release.dispose() };
+}
+
+/** Removes the file that a killed holder has left. */
+function removeIfFree(path: string): void {
+  using file = opened(path, constants.O_RDWR);
+  if (file !== undefined && locksFileAt(path, file.fd)) rmSync(path);
+}
+
+/** Only a process for which this is true may remove the file. */
+function locksFileAt(path: string, fd: number): boolean {
+  return tryFlockSync(fd, 'exclusive') && lstatSync(path, { throwIfNoEntry: false })?.ino === fstatSync(fd).ino;
+}
+
+/** Returns undefined if the lock is free. */
+export function lockHolder(path: string): LockHolder | undefined {
   try {
-    // Atomic: neither a crash nor a full disk can leave an anonymous lock.
-    symlinkSync([hostname(), process.pid, processStartTime(process.pid), bootId()].join(' '), path);
-    return undefined;
+    using file = opened(path, constants.O_RDONLY);
+    if (file === undefined || tryFlockSync(file.fd, 'shared')) return undefined;
+    const [, host, pid] = /^([\w.-]+) (\d+)$/.exec(readFileSync(file.fd, 'utf8')) ?? [];
+    if (pid === undefined) return named(someCommand);
+    return named(host === hostname() ? `${someCommand} (pid ${pid})` : `a farm command on ${host} (pid ${pid})`);
   } catch (error) {
-    if (systemCode(error) !== 'EEXIST') throw error;
-  }
-  const text = lockText(path);
-  const holder = text === undefined ? someCommand : runningHolder(path, text, isUnreadableStale);
-  if (holder !== undefined) return holder;
-  // Removing a stale lock needs its own lock, or a slower process could remove the lock a faster one just took.
-  const removal = `${path}.lock`;
-  const remover = takeLock(removal);
-  if (remover !== undefined) return remover;
-  try {
-    if (lockText(path) === text) rmSync(path, { force: true });
-  } finally {
-    rmSync(removal, { force: true });
-  }
-  return takeLock(path, isUnreadableStale);
-}
-
-/** Describes the holder; undefined if the lock is free or ours. */
-export function lockHolder(path: string): string | undefined {
-  const text = lockText(path);
-  return text === undefined ? undefined : runningHolder(path, text, true);
-}
-
-/** Removes the locks in `directory` that other machines hold. Only for a disk that no other machine has mounted. */
-export function removeForeignLocks(directory: string): void {
-  for (const name of listDirectory(directory).filter((each) => /(?:lock|holder)$/.test(each))) {
-    const path = join(directory, name);
-    if (lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() !== true) continue;
-    const [, host = hostname()] = holderPattern.exec(lockText(path) ?? '') ?? [];
-    if (host !== hostname()) rmSync(path, { force: true });
+    // Nothing tells whether a symlink, or a file that this user may not open, is still in use.
+    if (!hasCode(error, ['ELOOP', 'EACCES'])) throw error;
+    if (lstatSync(path, { throwIfNoEntry: false }) === undefined) return undefined;
+    return { name: someCommand, hint: `wait until it has finished; if none is running, remove its lock: ${path}` };
   }
 }
 
-/** Returns the lock's content; undefined if just released. */
-function lockText(path: string): string | undefined {
-  return unlessError(['ENOENT'], () =>
-    lstatSync(path).isSymbolicLink() ? readlinkSync(path) : readFileSync(path, 'utf8'),
-  );
+function named(name: string): LockHolder {
+  return { name, hint: 'wait until it has finished' };
 }
 
-const someCommand = 'another farm command';
-
-/** Describes the holder named in `text`; undefined if it has exited. */
-function runningHolder(path: string, text: string, isUnreadableStale: boolean): string | undefined {
-  const [, host = hostname(), number, start, boot] = holderPattern.exec(text) ?? [];
-  if (number === undefined) return isUnreadableStale ? undefined : someCommand;
-  if (host !== hostname()) return `a farm command on ${host} (pid ${number})`;
-  const pid = Number(number);
-  if (pid === process.pid || (boot !== undefined && boot !== bootId())) return undefined;
-  const now = processStartTime(pid);
-  const isHolder = now === undefined ? isHidden(pid) : start === undefined ? startedBefore(path, now) : now === start;
-  return isHolder ? `${someCommand} (pid ${pid})` : undefined;
-}
-
-/** Returns true for another user's process hidden by `hidepid` (proc(5)). */
-function isHidden(pid: number): boolean {
-  try {
-    process.kill(pid, 0);
-    return false; // a zombie
-  } catch (error) {
-    return systemCode(error) === 'EPERM';
-  }
-}
-
-/** Detects pid reuse: a process started after the file was written cannot be its writer. */
-function startedBefore(path: string, start: string): boolean {
-  const millisecondsPerTick = 10;
-  const tolerance = 1000;
-  const age = process.uptime() * 1000 + (Number(processStartTime(process.pid)) - Number(start)) * millisecondsPerTick;
-  const written = lstatSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0;
-  return age + tolerance >= Date.now() - written;
+function opened(path: string, access: number): (Disposable & { readonly fd: number }) | undefined {
+  const fd = unlessError(['ENOENT'], () => openSync(path, access | constants.O_NOFOLLOW));
+  return fd === undefined ? undefined : { fd, [Symbol.dispose]: () => closeSync(fd) };
 }

@@ -28,7 +28,7 @@ export function conflictsInRoot(
   const version = images.current(node.profile.image);
   const base = version === undefined ? undefined : images.base(version);
   if (base === undefined) return undefined;
-  const root = readPrivateOver(directory, base, tagClient(farm, node), imageHistory(farm.directory, images));
+  const root = readPrivateOver(directory, base, tagClient(farm, node), imageHistory(images));
   const { conflicts } = runToCompletion(compareWithBase(root));
   const lasting = conflicts.filter((conflict) => outlastsBoot(conflict, root, { farm, node }));
   return { root, conflicts: runToCompletion(withWaiting(root, lasting)) };

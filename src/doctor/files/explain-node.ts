@@ -76,9 +76,7 @@ export function nodeRoot(
     );
   }
   const client = tagClient(farm, node);
-  const written = inMemory
-    ? emptyPrivateState
-    : readPrivateOver(home, base, client, imageHistory(directory, images)).state;
+  const written = inMemory ? emptyPrivateState : readPrivateOver(home, base, client, imageHistory(images)).state;
   return { node, layers: { base, image, written, client, contents: join(home, 'content') }, version, booted, current };
 }
 

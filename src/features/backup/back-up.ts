@@ -107,16 +107,13 @@ export async function backUp(options: BackupOptions): Promise<BackupReport> {
   const { farm, repository, signal } = options;
   const own = backupDirectory(farm.directory);
   makeOwnedDirectory(own, 0o700);
-  const lock = join(own, 'lock');
   // Syncs are so frequent that a nightly backup would often meet one.
-  while (lockHolder(standbySyncLock(farm.directory)) !== undefined) {
+  while (options.isForStandby !== true && lockHolder(standbySyncLock(farm.directory)) !== undefined) {
     options.onProgress("wait for the standby's sync");
     await delay(syncPollMs);
     signal?.throwIfAborted();
   }
-  const holder = takeLock(lock);
-  if (holder !== undefined)
-    throw new FarmError('backup.running', `${holder} is making a backup of this farm`, 'wait until it has finished');
+  using _lock = lockForBackup(join(own, 'lock'));
   try {
     const mayCreate = options.init || isNewPlace(farm.directory, repository.location);
     const earlier = await openOrInitRepository(repository, farm.name, mayCreate, signal);
@@ -165,8 +162,13 @@ export async function backUp(options: BackupOptions): Promise<BackupReport> {
     };
   } finally {
     removeCopiedTargets(farm.directory);
-    rmSync(lock, { force: true });
   }
+}
+
+function lockForBackup(path: string): Disposable {
+  const lock = takeLock(path);
+  if (lock.holder === undefined) return lock;
+  throw new FarmError('backup.running', `${lock.holder.name} is making a backup of this farm`, lock.holder.hint);
 }
 
 /** Marks the snapshot that was just made as incomplete, and returns the new id that restic gives it. */
@@ -290,9 +292,7 @@ async function backUpState(options: BackupOptions, sources: Sources, tags: reado
   // biome-ignore lint/plugin/recursiveDeletion: it has exactly a name that farm gives in this place
   removeTree(held);
   makeOwnedDirectory(held, 0o700); // the server stores journals here, and may run as another user
-  const holder = takeLock(backupHolder(directory));
-  if (holder !== undefined)
-    throw new FarmError('backup.running', `${holder} is making a backup of this farm`, 'wait until it has finished');
+  const hold = lockForBackup(backupHolder(directory));
   try {
     const here = (): void => holdJournals(directory, privateTrees(directory));
     await runOnServerOrLocally(
@@ -303,7 +303,7 @@ async function backUpState(options: BackupOptions, sources: Sources, tags: reado
     holdOtherState(directory);
     return await store(options, { ...sources, entries, excluded, tags, step: 'store what nodes have written' });
   } finally {
-    rmSync(backupHolder(directory), { force: true });
+    hold[Symbol.dispose]();
     // biome-ignore lint/plugin/recursiveDeletion: it has exactly a name that farm gives in this place
     removeTree(held);
   }

@@ -13,12 +13,15 @@ import { refuseMounts } from '../../base/files/remove-tree.ts';
 import { readJson } from '../../base/json/read.ts';
 import { anyText, object, objectParser } from '../../base/json/schemas.ts';
 import { run } from '../../base/processes.ts';
+import { builtIn } from '../../cli/conversions.ts';
 import { configFile, heldDirectory, privateDirectory, stateDirectory } from '../../config/directory.ts';
 import { outerSharedPaths } from '../../config/disks/links.ts';
 import { requireDisks } from '../../config/disks/missing.ts';
 import type { Farm } from '../../config/farm.ts';
 import { formatFile } from '../../config/format.ts';
 import type { OnProgress } from '../../image/progress.ts';
+import { convertTree } from '../../migrations/trees/convert-tree.ts';
+import { treeBases } from '../../migrations/trees/tree-bases.ts';
 import { isHeld } from '../../roots/backup-hold.ts';
 import { installReplacement, removePrivate, replacementDirectory, wipePath } from '../../roots/private-directories.ts';
 import { runOnServerOrLocally } from '../../roots/server-lock.ts';
@@ -149,6 +152,7 @@ export async function restoreNode(
     if (!existsSync(heldDirectory(stage))) throw absent(options.backup, `what ${node} has written`);
     installHeldFiles(heldDirectory(stage), stateDirectory(stage));
     await skipIdsAfterRestore(privateDirectory(stage, node));
+    convertTree(privateDirectory(stage, node), node, treeBases(farm, builtIn()));
     await run('sync', ['-f', stage]); // The new tree must be on disk before the old one is deleted.
     options.signal?.throwIfAborted();
     await replaceTree(farm, node, stage, clock);
@@ -178,8 +182,6 @@ async function replaceTree(farm: string, node: string, stage: string, clock: Clo
     { path: wipePath, body: node, runLocally: here, busyMessage: 'a private tree is being restored' },
     clock,
   );
-  // A 0.2.0 server wipes the tree without installing the replacement.
-  if (entryExists(replacement)) renameSync(replacement, privateDirectory(farm, node));
 }
 
 function absent({ time }: Backup, what: string, archived?: string): FarmError {

@@ -7,7 +7,6 @@ import type { Farm } from '../../config/farm.ts';
 import { serverAddresses } from '../../host/server-addresses.ts';
 import type { FeatureServer } from '../../server/feature-server.ts';
 import { ownAddresses } from '../standby/addresses.ts';
-import { removeFormerLocks } from '../standby/former-locks.ts';
 
 const pollIntervalMs = 500;
 
@@ -15,7 +14,6 @@ export const server: FeatureServer = {
   async guard({ directory, options, log }) {
     if (options['waitForAddress'] !== true) return undefined;
     await waitForAddresses(loadFarm(directory), log);
-    removeFormerLocks(directory);
     return undefined;
   },
 };

@@ -113,7 +113,7 @@ function misplacedFinder(
   return (name, gid) => (byGroup.has(name) ? byGroup.get(name) !== gid : gids !== undefined && !plainGids.has(gid));
 }
 
-/** Finds a folder under whatever name it had. 0.3.0 could give a gid twice, so the one archived last counts. */
+/** Finds a folder under whatever name it had. Of several with that gid, the one archived last counts. */
 function archivedFolder(directory: string, gid: number): ArchiveEntry | undefined {
   const timeOf = (entry: ArchiveEntry): number =>
     lstatSync(sharedDirectory(directory, join(homesPath, archivePath(entry)))).ctimeMs;

@@ -60,7 +60,7 @@ export async function serveBatch(options: ControllerOptions): Promise<void> {
   const paths = batchPaths(directory);
   createPublicDirectory(dirname(paths.troubles)); // read by the farm's owner, who may not be root
   for (const path of [paths.saved, paths.orders, paths.mounts]) mkdirSync(path, { recursive: true, mode: 0o700 });
-  await acquireQueueLock(paths.lock);
+  using _lock = await acquireQueueLock(paths.lock);
   const controller = new Controller(options, farm);
   try {
     createPublicDirectory(paths.munge);
@@ -71,20 +71,21 @@ export async function serveBatch(options: ControllerOptions): Promise<void> {
     }
   } finally {
     await controller.close();
-    for (const path of [paths.troubles, paths.drained, paths.lock]) rmSync(path, { force: true });
+    for (const path of [paths.troubles, paths.drained]) rmSync(path, { force: true });
   }
 }
 
 /** Waits for a previous instance, which may still be saving its jobs. Throws `batch.running`. */
-async function acquireQueueLock(lock: string): Promise<void> {
+async function acquireQueueLock(path: string): Promise<Disposable> {
   for (let waited = 0; ; waited += pollIntervalMs) {
-    const holder = takeLock(lock);
-    if (holder === undefined) return;
+    const lock = takeLock(path);
+    const { holder } = lock;
+    if (holder === undefined) return lock;
     if (waited >= shutdownTimeoutMs)
       throw new FarmError(
         'batch.running',
-        `${holder} serves the queue of this farm already`,
-        'stop it first, or check it with: farm doctor',
+        `${holder.name} serves the queue of this farm already`,
+        `stop it first, or ${holder.hint}`,
       );
     await delay(pollIntervalMs);
   }

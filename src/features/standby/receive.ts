@@ -1,5 +1,5 @@
 // The standby's side of `farm standby init` and `farm standby sync`.
-import { realpathSync, rmSync } from 'node:fs';
+import { realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { inNetwork } from '../../base/addresses.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -111,7 +111,7 @@ function refuseInnerDisks(store: StandbyStore): void {
 /** Returns the copy if the server's state is older. `ifUnknown` decides for a copy without a count. */
 function newerCopy(store: StandbyStore, { term, syncs }: Request, ifUnknown: boolean): Copy | undefined {
   const copy = store.copy.read();
-  if (copy === undefined || syncs === undefined || copy.term !== term || copy.takenAs !== undefined) return undefined;
+  if (copy === undefined || copy.term !== term || copy.takenAs !== undefined) return undefined;
   return (copy.syncs === undefined ? ifUnknown : copy.syncs > syncs) ? copy : undefined;
 }
 
@@ -124,37 +124,32 @@ async function refuseUsedMachine(store: StandbyStore, { addresses }: Request): P
 
 /** Restores the backup into the spare copy. Returns this machine's term if it has taken over meanwhile. */
 async function update(store: StandbyStore, request: Request, time: number): Promise<number | undefined> {
-  const lock = join(store.path, 'update-lock');
-  const holder = takeLock(lock);
-  if (holder !== undefined)
-    throw new FarmError('standby.busy', `${holder} is updating the copy`, 'wait until it has finished');
-  try {
-    const { repository } = store;
-    const all = await snapshots(repository, undefined);
-    const backup = backupsIn(all).find(({ id }) => request.backup !== undefined && id.startsWith(request.backup));
-    if (backup === undefined)
-      throw new FarmError(
-        'restore.absent',
-        `${repository.location} does not have the backup that this sync made`,
-        'run: farm standby sync',
-      );
-    const slot = store.copy.read()?.slot === 'a' ? 'b' : 'a';
-    const errors = await updateCopy({ repository, backup, onProgress: () => {} }, store.slotPath(slot));
-    if (errors.length > 0) {
-      const message = `the standby keeps its last copy, since the new one is damaged:\n  ${errors.slice(0, 20).join('\n  ')}`;
-      throw new FarmError('restore.damaged', message, `check the disk, and delete ${store.path}/repository`);
-    }
-    const takenAs = await store.exclusively(() => {
-      const term = ownTerm(store);
-      if (term === undefined) store.copy.write({ slot, time, term: request.term, syncs: request.syncs });
-      return term;
-    });
-    store.addresses.write({ addresses: request.addresses.map(cidrText) });
-    if (all.length > maxSnapshots) await forgetAllBut(store, all, backup);
-    return takenAs;
-  } finally {
-    rmSync(lock, { force: true });
+  using lock = takeLock(join(store.path, 'update-lock'));
+  if (lock.holder !== undefined)
+    throw new FarmError('standby.busy', `${lock.holder.name} is updating the copy`, lock.holder.hint);
+  const { repository } = store;
+  const all = await snapshots(repository, undefined);
+  const backup = backupsIn(all).find(({ id }) => request.backup !== undefined && id.startsWith(request.backup));
+  if (backup === undefined)
+    throw new FarmError(
+      'restore.absent',
+      `${repository.location} does not have the backup that this sync made`,
+      'run: farm standby sync',
+    );
+  const slot = store.copy.read()?.slot === 'a' ? 'b' : 'a';
+  const errors = await updateCopy({ repository, backup, onProgress: () => {} }, store.slotPath(slot));
+  if (errors.length > 0) {
+    const message = `the standby keeps its last copy, since the new one is damaged:\n  ${errors.slice(0, 20).join('\n  ')}`;
+    throw new FarmError('restore.damaged', message, `check the disk, and delete ${store.path}/repository`);
   }
+  const takenAs = await store.exclusively(() => {
+    const term = ownTerm(store);
+    if (term === undefined) store.copy.write({ slot, time, term: request.term, syncs: request.syncs });
+    return term;
+  });
+  store.addresses.write({ addresses: request.addresses.map(cidrText) });
+  if (all.length > maxSnapshots) await forgetAllBut(store, all, backup);
+  return takenAs;
 }
 
 async function forgetAllBut(store: StandbyStore, all: readonly Snapshot[], kept: Backup): Promise<void> {

@@ -23,7 +23,7 @@ const readCopy = objectParser(() => ({
   time: integer,
   /** The term of the server that sent it. */
   term: integer,
-  /** That server's count of syncs; absent if it ran 0.3.0. */
+  /** That server's count of syncs, if it is known. */
   syncs: optional(integer),
   /** This machine's own term, once a take-over has begun. */
   takenAs: optional(integer),

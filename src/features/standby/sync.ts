@@ -1,7 +1,6 @@
 // The server's side of a standby: backs the farm up to it over SFTP, and has it restore that backup.
 
 import { randomBytes } from 'node:crypto';
-import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
 import { FarmError } from '../../base/errors.ts';
@@ -76,14 +75,10 @@ export async function syncStandby(options: SyncOptions): Promise<BackupReport> {
   if (standby?.host === undefined)
     throw new FarmError('standby.none', 'this farm has no standby', 'make one: farm standby init HOST');
   makeOwnedDirectory(backupDirectory(directory), 0o700);
-  const holder = takeLock(standbySyncLock(directory));
-  if (holder !== undefined)
-    throw new FarmError('standby.busy', `${holder} is updating the standby`, 'wait until it has finished');
-  try {
-    return await syncTo(options, { host: standby.host, directory: standby.directory });
-  } finally {
-    rmSync(standbySyncLock(directory), { force: true });
-  }
+  using lock = takeLock(standbySyncLock(directory));
+  if (lock.holder !== undefined)
+    throw new FarmError('standby.busy', `${lock.holder.name} is updating the standby`, lock.holder.hint);
+  return await syncTo(options, { host: standby.host, directory: standby.directory });
 }
 
 async function syncTo(options: SyncOptions, place: Place): Promise<BackupReport> {

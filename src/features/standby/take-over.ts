@@ -18,7 +18,6 @@ import { migrate } from '../../migrations/migrate.ts';
 import { MonitoredRecord, readMonitoredEntry } from '../../protocols/nlm/monitored.ts';
 import { openCheckedJournal } from '../../vfs/checked-journal.ts';
 import { carrierOf, onOwnNics } from './addresses.ts';
-import { removeFormerLocks } from './former-locks.ts';
 import { detachStandby, standbyFile, supersededFile, termFile } from './records.ts';
 import { type Copy, StandbyStore } from './store.ts';
 
@@ -46,7 +45,6 @@ export async function takeOver(directory: string, clock: Clock): Promise<number 
   await useOwnNics(copy);
   // An interrupted take-over may have moved the state already, after preparing it.
   if (existsSync(stateDirectory(copy))) {
-    removeFormerLocks(copy);
     await beginTerm(loadFarm(copy), takenAs, time, clock);
     const { uid, gid } = statSync(stateDirectory(copy));
     chownSync(directory, uid, gid); // the user that ran the server

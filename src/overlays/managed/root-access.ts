@@ -21,8 +21,6 @@ export interface RootAccess {
 }
 
 const nodeKeyPaths = [homeKeysPath, `${homeKeysPath}2`, 'etc/ssh/authorized_keys.d/root'];
-/** Version 0.5.0 has moved keys to this file. */
-const unconfirmedPath = `${homeKeysPath}.unconfirmed`;
 const checkedAgain = 'farm looks again when the node boots or farm.yaml changes';
 /** Keys begin alike, and those of security tokens also end alike. Their comments are not shown, since they name people. */
 const shownKeyLength = 20;
@@ -46,7 +44,6 @@ export async function checkRootAccess(files: NodeFiles, formerLines: ReadonlySet
     homeObstacle !== undefined && homeNotice(homeObstacle),
     ...(login === undefined ? [] : settingNotices(login, ofBase)),
     ...(await ownKeyNotices(files, formerLines)),
-    (seen(unconfirmedPath)?.size ?? 0) > 0 && unconfirmedNotice,
   ];
   return { readsFarmKeys: obstacle === undefined, notices: notices.filter((notice) => notice !== false) };
 }
@@ -138,8 +135,3 @@ async function ownKeyNotices(files: NodeFiles, formerLines: ReadonlySet<string>)
 function hasOptions(line: string): boolean {
   return !/^\S+\s+AAAA/.test(line);
 }
-
-const unconfirmedNotice: Notice = {
-  message: `root's keys in /${unconfirmedPath} are disabled, because farm cannot tell whether they were revoked`,
-  hint: `on the node, move the keys that you still want to /${homeKeysPath}, and delete that file`,
-};

@@ -15,14 +15,12 @@
 //
 // `adaptServed` is the shorter form for new overlays under a running node, whose state is being read meanwhile.
 
-import { systemCode } from '../../base/errors.ts';
+import { FarmError } from '../../base/errors.ts';
 import { forEach, type Steps } from '../../base/steps.ts';
 import { type Base, firstPrivateId } from '../base.ts';
 import { unknown } from '../digest.ts';
-import type { Change } from './changes.ts';
-import { journalFormat } from './changes.ts';
+import { type Change, journalFormat } from './changes.ts';
 import { findEdits, isInPlace } from './edits.ts';
-import { type ImageHistory, inferOrigins, type StoredBase } from './infer-origins.ts';
 import { type Copier, detach, filesToDetach, withoutData } from './keeping/detach.ts';
 import { dropRebuiltCaches } from './keeping/rebuilt-caches.ts';
 import { mergeable, mergeDirectories } from './merge-directories.ts';
@@ -44,52 +42,41 @@ export interface Adapted {
   readonly corrections: readonly Change[];
 }
 
-export const noHistory: ImageHistory = () => [];
+/** Loads a stored version of an image; undefined if it is gone. */
+export type ImageHistory = (version: string) => Base | undefined;
 
-/** A version whose files cannot be read counts as gone, since it must not keep a node from booting another. */
-function readable(versions: readonly StoredBase[]): readonly StoredBase[] {
-  return versions.map(({ builtMs, load }) => {
-    let isUnreadable = false;
-    const tryLoad = () => {
-      try {
-        return isUnreadable ? undefined : load();
-      } catch (error) {
-        if (systemCode(error) === undefined) throw error;
-        isUnreadable = true;
-        return undefined;
-      }
-    };
-    return { builtMs, load: tryLoad };
-  });
-}
+export const noHistory: ImageHistory = () => undefined;
 
 /**
- * Adapts a state that was just read from its journal, and may change it. `journalMadeMs` is for `inferOrigins`. A state
- * that will be served needs `copy`.
+ * Adapts a state that was just read from its journal, and may change it. A state that will be served needs `copy`.
+ * Throws `private.unconverted`.
  */
-export function* adaptStored(
-  root: Root,
-  history: ImageHistory,
-  journalMadeMs = Number.POSITIVE_INFINITY,
-  copy: Copier = withoutData,
-): Steps<Adapted> {
-  const { start } = root.state;
+export function* adaptStored(root: Root, history: ImageHistory, copy: Copier = withoutData): Steps<Adapted> {
+  const { start, objects } = root.state;
+  if (start !== undefined && start.format !== journalFormat) throw unconvertedError(root.client.host);
   const isOtherVersion = start !== undefined && start.version !== root.base.version;
-  const isOldFormat = start !== undefined && start.format === undefined;
-  const versions =
-    (isOtherVersion || isOldFormat) && root.state.objects.size > 0 ? readable(history(start.version)) : [];
-  const last = isOtherVersion ? versions[0]?.load() : root.base;
-  const booted = start === undefined || last?.version === start.version ? last : undefined;
+  const booted = isOtherVersion && objects.size > 0 ? history(start.version) : undefined;
   // The overlays may have changed since the tree was open, so even the booted version needs a rebase.
   const overBooted = { ...root, base: booted ?? root.base };
   const before = { ...overBooted, state: yield* rebase(overBooted) };
-  const isCompleted = isOldFormat && (yield* inferOrigins(before, { versions, booted, journalMadeMs }));
   const after = isOtherVersion ? yield* onOtherVersion(before, root.base, copy) : before;
-  if (start !== undefined)
-    after.state.start = { ...(after.state.start ?? start), version: root.base.version, format: journalFormat };
-  const merges = (yield* mergeable(after)).length > 0;
-  if (merges) yield* mergeDirectories(after);
-  return yield* reconciled(after, after.state !== root.state || isOtherVersion || isCompleted || merges);
+  if (start !== undefined) after.state.start = { ...(after.state.start ?? start), version: root.base.version };
+  return yield* mergedAndReconciled(after, after.state !== root.state || isOtherVersion);
+}
+
+function unconvertedError(node: string): FarmError {
+  return new FarmError(
+    'private.unconverted',
+    `the private tree of ${node} has another format, which the server converts when it starts`,
+    'restart the server; if the tree stays as it is, farm log says why',
+  );
+}
+
+/** Takes steps 4 and 5 on a rebased state that is not being served. */
+export function* mergedAndReconciled(root: Root, isRewritten: boolean): Steps<Adapted> {
+  const merges = (yield* mergeable(root)).length > 0;
+  if (merges) yield* mergeDirectories(root);
+  return yield* reconciled(root, isRewritten || merges);
 }
 
 /** If the version that the node had is gone, `before` is over `next` already. */

@@ -6,7 +6,7 @@ import type { Kind, Name, ObjectId } from '../tree.ts';
 import type { Origin, PrivateObject } from './rows.ts';
 import { areDeltas, fileColumns, permissionKeys, unsignedColumns } from './rows.ts';
 
-/** Format 1 has no number, and no origins or overrides. */
+/** The format of a journal, in its `start`. A tree with another one is not opened; migrations/ converts it. */
 export const journalFormat = 2;
 
 export interface Start {

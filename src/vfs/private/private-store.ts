@@ -41,16 +41,14 @@ import type { SeriesStart } from '../number-series.ts';
 import { allDone, ioError, type OpenFiles } from '../open-files.ts';
 import type { TagClient } from '../tags/tags.ts';
 import type { ObjectId } from '../tree.ts';
-import { type Adapted, adaptServed, adaptStored, noHistory } from './adapt.ts';
+import { type Adapted, adaptServed, adaptStored, type ImageHistory, noHistory } from './adapt.ts';
 import { type Change, journalFormat } from './changes.ts';
 import { Contents, reopenedTree } from './contents.ts';
-import type { ImageHistory } from './infer-origins.ts';
 import { copierInto } from './keeping/copier.ts';
 import { type Copier, isMovedDirectory } from './keeping/detach.ts';
 import { hidesBase, withOrigins } from './origins.ts';
 import type { PrivateNames } from './private-names.ts';
 import { PrivateState, roundUpToBlocks, type Usage } from './private-state.ts';
-import { journalMadeMs } from './read-private.ts';
 import { withPath } from './rebase.ts';
 import { allocatedIfSparse, Recovery } from './recovery.ts';
 import type { Root } from './root.ts';
@@ -116,7 +114,7 @@ export class PrivateStore {
     );
     try {
       yield* store.recovery.begin(store.state, store.unused);
-      yield* store.adopt(yield* adaptStored(store.root, history, journalMadeMs(directory), store.copier));
+      yield* store.adopt(yield* adaptStored(store.root, history, store.copier));
       return store;
     } catch (error) {
       void Promise.allSettled([store.abandon()]); // only releases the descriptor; the caller gets the original error

@@ -6,10 +6,9 @@ import { runToCompletion } from '../../base/steps.ts';
 import type { Base } from '../base.ts';
 import { readCheckedJournal } from '../checked-journal.ts';
 import type { TagClient } from '../tags/tags.ts';
-import { adaptStored } from './adapt.ts';
-import { readChanges } from './changes.ts';
+import { adaptStored, type ImageHistory } from './adapt.ts';
+import { readChanges, type Start } from './changes.ts';
 import { Contents } from './contents.ts';
-import type { ImageHistory } from './infer-origins.ts';
 import { PrivateState } from './private-state.ts';
 import { recoverFromContent } from './recovery.ts';
 import type { Root } from './root.ts';
@@ -32,19 +31,19 @@ export function readPrivate(directory: string): { readonly state: PrivateState; 
 
 /** Returns the base version that the tree was last opened with; undefined if there is no tree. */
 export function lastVersion(directory: string): string | undefined {
-  const [first] = readCheckedJournal(join(directory, 'journal'), readChanges);
-  return first?.find((change) => 'start' in change)?.start.version;
+  return firstStart(directory)?.version;
 }
 
-/** Returns when the journal's file was created; infinity if the file system does not tell. */
-export function journalMadeMs(directory: string): number {
-  return statSync(join(directory, 'journal'), { throwIfNoEntry: false })?.birthtimeMs || Number.POSITIVE_INFINITY;
+/** Reads only the first line of the journal. */
+export function firstStart(directory: string): Start | undefined {
+  const [first] = readCheckedJournal(join(directory, 'journal'), readChanges);
+  return first?.find((change) => 'start' in change)?.start;
 }
 
 /** Reads the tree as the server would serve it over `base`. */
 export function readPrivateOver(directory: string, base: Base, client: TagClient, history: ImageHistory): Root {
   const root = { state: readPrivate(directory).state, base, client, contents: join(directory, 'content') };
-  const { state, corrections } = runToCompletion(adaptStored(root, history, journalMadeMs(directory)));
+  const { state, corrections } = runToCompletion(adaptStored(root, history));
   state.applyAll(corrections);
   return { ...root, state };
 }

@@ -67,7 +67,10 @@ afterEach(() => {
 function booted(node: string, version: string): void {
   const place = join(directory, 'state/private', node);
   mkdirSync(place, { recursive: true });
-  writeFileSync(join(place, 'journal'), `${JSON.stringify([{ start: { version, epoch: 1, next: 2_147_483_648 } }])}\n`);
+  writeFileSync(
+    join(place, 'journal'),
+    `${JSON.stringify([{ start: { version, epoch: 1, format: 2, next: 2_147_483_648 } }])}\n`,
+  );
 }
 
 async function farm(...words: string[]): Promise<string> {

@@ -1,114 +1,60 @@
-// Tests the farm.yaml lock within one process. test/interop/config/registry.test.ts covers multiple processes.
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { lstatSync, mkdtempSync, readdirSync, readFileSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
-import { hostname, tmpdir } from 'node:os';
+// Tests the locks within one process. test/interop/config/registry.test.ts covers several processes.
+import { existsSync, mkdtempSync, readlinkSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { processStartTime } from '../../../src/base/process-start.ts';
-import { underLock } from '../../../src/config/edit/config-lock.ts';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { beforeEach, expect, it, vi } from 'vitest';
+import { lockHolder, takeLock, underLock } from '../../../src/config/edit/config-lock.ts';
 
-const bootId = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
-let directory: string;
-let lock: string;
-let sleeper: ChildProcess;
-let pid: number;
-
+let path: string;
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'farm-lock-'));
-  lock = join(directory, 'farm.yaml.lock');
-  sleeper = spawn('sleep', ['60']);
-  pid = sleeper.pid ?? 0;
-});
-afterEach(() => {
-  sleeper.kill();
+  path = join(mkdtempSync(join(tmpdir(), 'farm-lock-')), 'farm.yaml.lock');
 });
 
-/** Milliseconds that a change waits for the lock. */
-async function waited(): Promise<number> {
-  const began = performance.now();
-  await underLock(lock, () => {});
-  expect(readdirSync(directory)).toEqual([]);
-  return performance.now() - began;
-}
-
-async function endSleeper(): Promise<void> {
-  sleeper.kill();
-  await once(sleeper, 'exit');
-}
-
-describe('a stale lock is taken over at once', () => {
-  it('if no process has its pid', async () => {
-    symlinkSync(`${hostname()} ${pid} ${processStartTime(pid)} ${bootId}`, lock);
-    await endSleeper();
-    expect(await waited()).toBeLessThan(200);
-  });
-
-  it('if another program has reused its pid', async () => {
-    symlinkSync(`${hostname()} ${pid} 1 ${bootId}`, lock);
-    expect(await waited()).toBeLessThan(200);
-  });
-
-  it('if a process has the same id and start time after a reboot', async () => {
-    symlinkSync(`${hostname()} ${pid} ${processStartTime(pid)} 00000000-0000-4000-8000-000000000000`, lock);
-    expect(await waited()).toBeLessThan(200);
-  });
-
-  it('if this process has its pid', async () => {
-    symlinkSync(`${hostname()} ${process.pid} ${processStartTime(process.pid)} ${bootId}`, lock);
-    expect(await waited()).toBeLessThan(200);
-  });
-
-  it('if version 0.1 wrote the lock and no process has its pid', async () => {
-    writeFileSync(lock, String(pid));
-    await endSleeper();
-    expect(await waited()).toBeLessThan(200);
-  });
-
-  it('if version 0.1 wrote the lock, and a newer process has its id', async () => {
-    writeFileSync(lock, String(pid));
-    const hourAgo = Date.now() / 1000 - 3600;
-    utimesSync(lock, hourAgo, hourAgo);
-    expect(await waited()).toBeLessThan(200);
-  });
-
-  it('if a process died while removing a lock', async () => {
-    symlinkSync(`${hostname()} ${pid} 1 ${bootId}`, lock);
-    symlinkSync(`${hostname()} ${pid} 2 ${bootId}`, `${lock}.lock`);
-    expect(await waited()).toBeLessThan(200);
-  });
+it('a lock names its holder, is closed to other users, and leaves no file', () => {
+  {
+    using lock = takeLock(path);
+    using second = takeLock(path);
+    expect([lock.holder, second.holder?.name]).toEqual([undefined, `another farm command (pid ${process.pid})`]);
+    expect(statSync(path).mode & 0o777).toBe(0o660);
+  }
+  expect([lockHolder(path), existsSync(path)]).toEqual([undefined, false]);
 });
 
-it.each(['', '\0\0\0\0', 'x'])('a lock file with the text %j is taken over after a moment', async (text) => {
-  writeFileSync(lock, text);
-  const time = await waited();
-  expect(time).toBeGreaterThan(400);
-  expect(time).toBeLessThan(2000);
+it('a refused attempt does not release the lock', () => {
+  using _lock = takeLock(path);
+  takeLock(path)[Symbol.dispose]();
+  expect(lockHolder(path)).toBeDefined();
 });
 
-describe('a lock with a live holder', () => {
-  it.each([
-    ['this version', () => symlinkSync(`${hostname()} ${pid} ${processStartTime(pid)} ${bootId}`, lock)],
-    ['version 0.1', () => writeFileSync(lock, String(pid))],
-  ])('is waited for without blocking this process (%s)', async (_version, take) => {
-    take();
-    let isDone = false;
-    const change = underLock(lock, () => {
-      isDone = true;
-    });
-    await new Promise((resolve) => setTimeout(resolve, 700));
-    expect(isDone).toBe(false);
-    await endSleeper();
-    await change;
-    expect(isDone).toBe(true);
-  });
+it.each(['', '\0\0\0\0', 'other-server 1'])('the file of a killed holder, with the text %j, is no lock', (text) => {
+  writeFileSync(path, text);
+  expect(lockHolder(path)).toBeUndefined();
+  using lock = takeLock(path);
+  expect(lock.holder).toBeUndefined();
+});
+
+it('a symlink counts as held, and the hint names it', () => {
+  symlinkSync('server 1 1 boot', path);
+  expect(takeLock(path).holder?.hint).toContain(`remove its lock: ${path}`);
+  expect(readlinkSync(path)).toBe('server 1 1 boot');
+});
+
+it('a change waits for the holder without blocking this process', async () => {
+  const lock = takeLock(path);
+  const change = vi.fn();
+  const changing = underLock(path, change);
+  await nextTurn();
+  expect(change).not.toHaveBeenCalled();
+  lock[Symbol.dispose]();
+  await changing;
+  expect(change).toHaveBeenCalledOnce();
 });
 
 it('the lock is released if the change throws', async () => {
-  const failing = underLock(lock, () => {
-    expect(lstatSync(lock).isSymbolicLink()).toBe(true);
-    throw new Error('no');
+  const failing = underLock(path, () => {
+    throw new Error(`held by ${lockHolder(path)?.name}`);
   });
-  await expect(failing).rejects.toThrow('no');
-  expect(readdirSync(directory)).toEqual([]);
+  await expect(failing).rejects.toThrow('held by another farm command');
+  expect(existsSync(path)).toBe(false);
 });

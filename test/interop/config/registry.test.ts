@@ -1,13 +1,13 @@
 // Tests the node registry through the real CLI, with concurrent commands and many nodes.
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, readlinkSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { hostname, tmpdir } from 'node:os';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { build } from 'esbuild';
-import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, beforeEach, describe, expect, it } from 'vitest';
 import { loadFarm } from '../../../src/config/config.ts';
+import { takeLock } from '../../../src/config/edit/config-lock.ts';
 
 const command = join(fileURLToPath(new URL('../../..', import.meta.url)), 'bin', 'farm');
 const directory = mkdtempSync(join(tmpdir(), 'farm-registry-'));
@@ -54,64 +54,43 @@ it('a concurrent manual edit of farm.yaml is not lost', async () => {
 });
 
 describe('the farm.yaml lock', () => {
-  afterEach(() => rmSync(`${config}.lock`, { force: true }));
+  const lockModule = new URL('../../../src/config/edit/config-lock.ts', import.meta.url).href;
+  const withLocks = (program: string) => [
+    '--input-type=module',
+    '-e',
+    `import { takeLock, underLock } from '${lockModule}'; const [lock, counter] = process.argv.slice(1); ${program}`,
+    `${config}.lock`,
+    join(directory, 'counter'),
+  ];
 
-  it('is taken over if its holder was killed', async () => {
-    writeFileSync(`${config}.lock`, await endedProcess());
+  it('is free once its holder is killed', () => {
+    spawnSync(process.execPath, withLocks("takeLock(lock); process.kill(process.pid, 'SIGKILL');"));
+    expect(existsSync(`${config}.lock`)).toBe(true);
     execFileSync(command, ['-C', directory, 'add-node', ...macs(0, 1)]);
     expect(loadFarm(directory).nodes).toHaveLength(1);
   });
 
-  it('is taken over after a moment if a crash left the file empty', () => {
-    writeFileSync(`${config}.lock`, '');
-    execFileSync(command, ['-C', directory, 'add-node', ...macs(0, 1)]);
-    expect(loadFarm(directory).nodes).toHaveLength(1);
-  });
-
-  it('is respected if held from another machine, which the error names', () => {
-    const holder = 'other-server 4242 1 00000000-0000-4000-8000-000000000000';
-    symlinkSync(holder, `${config}.lock`);
+  it('is respected while it is held, and the error names the holder', () => {
+    using _lock = takeLock(`${config}.lock`);
     const { status, stderr } = spawnSync(command, ['-C', directory, 'add-node', ...macs(0, 1)], { encoding: 'utf8' });
     expect(status).toBe(2);
-    expect(stderr).toContain('a farm command on other-server (pid 4242) is changing farm.yaml');
-    expect(stderr).toContain(`${config}.lock`);
-    expect(readlinkSync(`${config}.lock`)).toBe(holder);
+    expect(stderr).toContain(`another farm command (pid ${process.pid}) is changing farm.yaml`);
   });
 
-  it('loses no change when several processes find it stale', async () => {
+  it('loses no change when several processes find the file of a killed holder', async () => {
     const counter = join(directory, 'counter');
     writeFileSync(counter, '0');
-    const lockModule = join(directory, 'config-lock.mjs');
-    await build({
-      entryPoints: [fileURLToPath(new URL('../../../src/config/edit/config-lock.ts', import.meta.url))],
-      outfile: lockModule,
-      bundle: true,
-      platform: 'node',
-      format: 'esm',
-    });
-    // After each change, a process leaves a stale lock that the others race to take over.
+    // After each change, a process leaves such a file, which the others race to remove.
     const program = `
-      import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
-      import { underLock } from ${JSON.stringify(lockModule)};
-      const [lock, counter, left] = process.argv.slice(1);
-      for (let round = 0; round < 100; round++) {
+      import { readFileSync, writeFileSync } from 'node:fs';
+      for (let round = 0; round < 500; round++) {
         await underLock(lock, () => writeFileSync(counter, String(Number(readFileSync(counter, 'utf8')) + 1)));
-        try { symlinkSync(left, lock); } catch (error) { if (error.code !== 'EEXIST') throw error; }
+        try { writeFileSync(lock, '', { flag: 'wx' }); } catch (error) { if (error.code !== 'EEXIST') throw error; }
       }`;
-    const left = `${hostname()} ${await endedProcess()} 1 00000000-0000-4000-8000-000000000000`;
     const children = Array.from({ length: 4 }, () =>
-      spawn(process.execPath, ['--input-type=module', '-e', program, `${config}.lock`, counter, left], {
-        stdio: ['ignore', 'ignore', 'inherit'],
-      }),
+      spawn(process.execPath, withLocks(program), { stdio: ['ignore', 'ignore', 'inherit'] }),
     );
     expect(await Promise.all(children.map(async (child) => (await once(child, 'exit'))[0]))).toEqual([0, 0, 0, 0]);
-    expect(readFileSync(counter, 'utf8')).toBe('400');
+    expect(readFileSync(counter, 'utf8')).toBe('2000');
   });
 });
-
-/** Returns the pid of an exited process. */
-async function endedProcess(): Promise<string> {
-  const child = spawn('true');
-  await once(child, 'exit');
-  return String(child.pid);
-}

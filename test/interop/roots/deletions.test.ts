@@ -7,6 +7,7 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { systemClock } from '../../../src/base/clock.ts';
 import { removeTree, removeTreeAsync } from '../../../src/base/files/remove-tree.ts';
 import { openCheckpointStore } from '../../../src/cluster/formats/checkpoint-store.ts';
+import { takeLock } from '../../../src/config/edit/config-lock.ts';
 import { lockOf, withLockedStage } from '../../../src/features/backup/locked-stage.ts';
 import { arrangeVeyonKeys } from '../../../src/features/school/veyon-keys.ts';
 import { sweepDirectory } from '../../../src/features/slurm/checkpoints.ts';
@@ -173,7 +174,7 @@ it('render onto a mount point can be repeated, at whichever step it was killed',
 
 it('a restore leaves the stage of a running one alone', async () => {
   const file = write('stage/a');
-  symlinkSync('other-host 1', lockOf(farm.path('stage')));
+  using _lock = takeLock(lockOf(farm.path('stage')));
   await expect(withLockedStage(farm.path('stage'), async () => {})).rejects.toThrow('is restoring');
   expect(existsSync(file)).toBe(true);
 });

@@ -1,5 +1,4 @@
 // Tests automatic registration of unknown machines in farm.yaml.
-import { spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,6 +6,7 @@ import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it, test, vi } from 'vitest';
 import { ipv4, type Mac, mac } from '../../../src/base/addresses.ts';
 import { loadFarm } from '../../../src/config/config.ts';
+import { takeLock } from '../../../src/config/edit/config-lock.ts';
 import { initFarm } from '../../../src/config/edit/init-farm.ts';
 import { Registrar } from '../../../src/nodes/machines/register.ts';
 import {
@@ -254,13 +254,12 @@ describe('the registrar', () => {
 
   it('keeps replying while another command edits farm.yaml, and adds the machines afterwards', async () => {
     const environment = farm('10.11.0.10-10.11.0.99');
-    const other = spawn('sleep', ['60']);
-    writeFileSync(join(environment.directory, 'farm.yaml.lock'), String(other.pid));
+    const lock = takeLock(join(environment.directory, 'farm.yaml.lock'));
     expect(ask(environment, 1)).toBe('registering');
     await vi.advanceTimersByTimeAsync(500);
     expect(ask(environment, 2)).toBe('registering');
     expect(loadFarm(environment.directory).nodes).toEqual([]);
-    other.kill();
+    lock[Symbol.dispose]();
     await environment.registrar.close();
     expect(loadFarm(environment.directory).nodes.map(({ mac: of }) => of)).toEqual([nic(1), nic(2)]);
   });

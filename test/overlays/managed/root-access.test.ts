@@ -76,7 +76,6 @@ it.each<readonly [RegExp, Deed]>([
   [/AuthorizedKeysFile does not apply to root/, (node) => node.append(config, 'AuthorizedKeysFile /keys/%u\n')],
   [/revoked key .* still opens root.*authorized_keys2/, (node) => node.append(`${homeFile}2`, keyLine('leaver'))],
   [/options of a key .* do not limit it/, (node) => node.append(homeFile, `from="10.*" ${keyLine('boss')}`)],
-  [/unconfirmed are disabled/, (node) => node.append(`${homeFile}.unconfirmed`, keyLine('who'))],
 ])('doctor warns: %s', async (warning, deed) => {
   const node = await booted({ keys: ['boss', 'leaver'] });
   await deed(node);

@@ -6,6 +6,7 @@ import { describe, expect, it } from 'vitest';
 import { runToCompletion } from '../../../src/base/steps.ts';
 import { firstPrivateId, lastPrivateNumber } from '../../../src/vfs/base.ts';
 import { OpenFiles } from '../../../src/vfs/open-files.ts';
+import { journalFormat } from '../../../src/vfs/private/changes.ts';
 import { LayeredTree } from '../../../src/vfs/private/layered-tree.ts';
 import { PrivateStore } from '../../../src/vfs/private/private-store.ts';
 import type { ObjectId, Tree } from '../../../src/vfs/tree.ts';
@@ -48,7 +49,7 @@ describe('a tree that has run out of object numbers', () => {
     await write(tree, 'old');
     await tree.write(tree.lookup(tree.lookup(tree.root, 'etc'), 'hosts'), 0, Buffer.from('L'));
     await store.close();
-    const line = `${JSON.stringify([{ start: { version: base.version, epoch: store.epoch, next: lastPrivateNumber - 1 } }])}\n`;
+    const line = `${JSON.stringify([{ start: { version: base.version, epoch: store.epoch, format: journalFormat, next: lastPrivateNumber - 1 } }])}\n`;
     appendFileSync(join(directory, 'journal'), line);
     const made = new Set<ObjectId>();
     for (const [round, image] of [base, base, testImage('test/000000000002', { 'lib/': '' })].entries()) {

@@ -1,5 +1,5 @@
 // Updates, reverts and boots of private trees that are damaged, held by a backup, or unusual.
-import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { graft, type OverlayFile } from '../../../src/vfs/graft.ts';
@@ -43,15 +43,6 @@ describe('after a power failure has lost the data of', () => {
     rmSync(contentFile('/var/lib/dpkg/info/db.list'));
     expect(node.conflicts(imageOf(image('two')))).toEqual(['/var/lib/dpkg packages changed']);
   });
-});
-
-it('a node boots a good version although the files of its last one cannot be read', async () => {
-  node = await TestNode.booted({ '/etc/passwd': 'one' });
-  await node.write('/notes', 'mine');
-  const damaged = [{ builtMs: 0, load: () => imageOf({}, readFileSync(join(node.directory, 'missing'), 'utf8')) }];
-  Object.assign(node, { history: () => damaged });
-  await node.boot(imageOf({ '/etc/passwd': 'two' }));
-  expect(await node.text('/notes')).toBe('mine');
 });
 
 it('a discarded file that a tagged version has hidden can be read and removed', async () => {

@@ -6,7 +6,7 @@ import { runCooperatively, runToCompletion } from '../../../src/base/steps.ts';
 import type { Base } from '../../../src/vfs/base.ts';
 import { type ImageEntry, imageBase } from '../../../src/vfs/image-base.ts';
 import { OpenFiles } from '../../../src/vfs/open-files.ts';
-import type { ImageHistory } from '../../../src/vfs/private/infer-origins.ts';
+import type { ImageHistory } from '../../../src/vfs/private/adapt.ts';
 import { LayeredTree } from '../../../src/vfs/private/layered-tree.ts';
 import { PrivateStore } from '../../../src/vfs/private/private-store.ts';
 import { readPrivateOver } from '../../../src/vfs/private/read-private.ts';
@@ -90,10 +90,7 @@ export class TestNode {
     return node;
   }
 
-  readonly history: ImageHistory = (version) =>
-    [...this.stored]
-      .sort((one, other) => Number(other.base.version === version) - Number(one.base.version === version))
-      .map(({ base, builtMs }) => ({ builtMs, load: () => base }));
+  readonly history: ImageHistory = (version) => this.stored.find(({ base }) => base.version === version)?.base;
 
   /** Opens the tree again, as a server does after a crash. */
   async open(base = this.store.base): Promise<void> {

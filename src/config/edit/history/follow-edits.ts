@@ -1,5 +1,4 @@
 // Compares a farm.yaml that the server has read with the history of accounts, since people edit that file too.
-import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage, FarmError, systemCode } from '../../../base/errors.ts';
 import { parseFarm } from '../../config.ts';
@@ -47,21 +46,17 @@ export function followEdits(
 
 function update(written: Farm): void {
   const { directory } = written;
-  const lock = join(directory, `${configFile}.lock`);
+  using lock = takeLock(join(directory, `${configFile}.lock`));
   // The holder is about to change farm.yaml, which the server then reads again.
-  if (takeLock(lock) !== undefined) return;
-  try {
-    const passwords = new PasswordHistory(directory);
-    const { farm } = editLockedConfig(directory, (text) => {
-      const changes = parseFarm(text, directory)
-        .users.filter((user) => passwords.isOutdated(user))
-        .map((user) => passwords.current(user))
-        .map((user) => [user.name, passwordChange(user.password, user.mustChangePassword === true)] as const);
-      return changes.length === 0 ? text : changeUsers(text, new Map(changes));
-    });
-    rememberIds(written);
-    if (passwords.observe(farm.users)) passwords.save();
-  } finally {
-    rmSync(lock, { force: true });
-  }
+  if (lock.holder !== undefined) return;
+  const passwords = new PasswordHistory(directory);
+  const { farm } = editLockedConfig(directory, (text) => {
+    const changes = parseFarm(text, directory)
+      .users.filter((user) => passwords.isOutdated(user))
+      .map((user) => passwords.current(user))
+      .map((user) => [user.name, passwordChange(user.password, user.mustChangePassword === true)] as const);
+    return changes.length === 0 ? text : changeUsers(text, new Map(changes));
+  });
+  rememberIds(written);
+  if (passwords.observe(farm.users)) passwords.save();
 }

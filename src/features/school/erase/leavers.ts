@@ -26,7 +26,7 @@ export function chooseLeavers(farm: Farm, logins: readonly string[], leftBefore 
   const recorded = new Map([...taken.archived].map(([name, uid]) => [uid, name]));
   for (const [uid, name] of taken.given) if (name !== undefined && !taken.mirrored.has(uid)) recorded.set(uid, name);
   for (const { uid, name } of readErasures(farm.directory)) recorded.set(uid, name);
-  // Versions up to 0.3.0 kept no history, so only a home tells of the users whom they removed.
+  // If the history lacks a removed user, only her home tells of her.
   const removed = new Map([...[...taken.left].map(([name, uid]) => [uid, name] as const), ...recorded]);
   for (const [uid, name] of removed) {
     const isSystem = uid < firstId || isReservedId(uid) || taken.imageNames.has(name);

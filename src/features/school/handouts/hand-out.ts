@@ -46,8 +46,8 @@ export async function handOut(options: TransferOptions): Promise<Report> {
 }
 
 /**
- * Handouts of 0.3.0 have no receipts. There, one pupil's untouched copy shows that the class got a file, and the newer
- * files of the others count as their work on it.
+ * Pupils may have files for which there is no receipt. Then one pupil's untouched copy shows that the class got a file,
+ * and the newer files of the others count as their work on it.
  */
 function earlierVersions(
   lesson: Lesson,

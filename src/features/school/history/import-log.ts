@@ -1,11 +1,10 @@
 // Keeps a record of each import in state/accounts/imports, as NUMBER.STATE.json. A record is `pending` while farm.yaml
 // is written, so after a crash that file tells whether the import took place.
-import { existsSync, renameSync, rmSync, statSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { renameSync, rmSync } from 'node:fs';
+import { dirname } from 'node:path';
 import * as z from 'zod';
 import { listDirectory } from '../../../base/files/list-directory.ts';
 import { syncDirectory } from '../../../base/journal/journal.ts';
-import { stateDirectory } from '../../../config/directory.ts';
 import { historyPath, readRecord, writeRecord } from '../../../config/edit/history/records.ts';
 import type { UserChange } from '../../../config/edit/users-text.ts';
 import type { Farm } from '../../../config/farm.ts';
@@ -15,14 +14,17 @@ import { userValues } from './user-values.ts';
 /** Values by their keys in farm.yaml; null for a missing key. */
 const valuesSchema = z.record(z.string(), z.union([z.string(), z.boolean(), z.array(z.string()).readonly(), z.null()]));
 
-/** The defaults and the optional `after` are for state/year-undo.json, in which 0.3.0 kept its last new year. */
+/**
+ * An entry with a `name` applies only to a user who still has that login. One without `after` is undone whatever the
+ * values are by then.
+ */
 const recordSchema = z.object({
   version: z.literal(1),
-  time: z.string().optional(),
-  source: z.string().default('a list'),
-  isNewYear: z.boolean().default(true),
+  time: z.string(),
+  source: z.string(),
+  isNewYear: z.boolean(),
   /** False if the import changed no class and no pupil, as with a list of staff. */
-  concernsPupils: z.boolean().default(true),
+  concernsPupils: z.boolean(),
   changed: z.array(
     z.object({ uid: z.int(), name: z.string().optional(), before: valuesSchema, after: valuesSchema.optional() }),
   ),
@@ -30,7 +32,7 @@ const recordSchema = z.object({
   /** `before` is null for a new class. */
   gids: z.array(z.object({ group: z.string(), before: z.int().nullable(), after: z.int() })),
   /** The rosters that the import changed, as they were. */
-  rosters: z.array(rosterSchema).default([]),
+  rosters: z.array(rosterSchema),
 });
 export type ImportRecord = z.output<typeof recordSchema>;
 
@@ -57,11 +59,10 @@ export class ImportLog {
     return this.files().filter((entry) => entry.state !== 'pending' || this.tookPlace(entry));
   }
 
-  read({ path }: LoggedImport): ImportRecord & { readonly time: string } {
-    const time = statSync(path).mtime.toISOString();
+  read({ path }: LoggedImport): ImportRecord {
     const record = readRecord(path, recordSchema);
     if (record === undefined) throw new Error(`${path} has vanished`);
-    return { ...record, time: record.time ?? time };
+    return record;
   }
 
   /** Returns the latest import if farm.yaml has nothing of it, and removing users cannot be the reason. */
@@ -131,8 +132,6 @@ export class ImportLog {
       const [, digits, state] = /^(\d+)\.(pending|done|undone)\.json$/.exec(name) ?? [];
       return state === undefined ? [] : [{ number: Number(digits), state, path: this.pathOf(Number(digits), state) }];
     });
-    const lastYear = join(stateDirectory(this.farm.directory), 'year-undo.json');
-    if (existsSync(lastYear)) entries.push({ number: 0, state: 'done', path: lastYear });
     return entries.sort((one, other) => other.number - one.number);
   }
 

@@ -61,7 +61,6 @@ export class Reversal {
     return changeUsers(withClasses, new Map([...this.changes].map(([{ name }, change]) => [name, change])));
   }
 
-  /** Only the record of 0.3.0 has logins, since that version could give a uid twice. */
   private find({ uid, name }: ImportRecord['added'][number]): UserAccount | undefined {
     const user = this.users.get(uid);
     return name === undefined || name === user?.name ? user : undefined;

@@ -2,14 +2,21 @@
 // The conversion changes no file, owner or mode. Where the versions leave a doubt, it records an unknown origin, which is
 // a conflict.
 import { forEach, type Steps } from '../../base/steps.ts';
-import { type Base, basePath, firstOverlayId, firstPrivateId, resolveBasePath } from '../base.ts';
-import { absent, baseDigest, type Digest, isDirectoryDigest, unknown, unknownDirectory } from '../digest.ts';
-import { type Edit, findEdits, isInPlace } from './edits.ts';
-import { originOf } from './origins.ts';
-import { PrivateState } from './private-state.ts';
-import { type Accounts, accountsOf, changedIds, changeOwners, hasOwnAccounts, idKeys } from './renumber.ts';
-import { baseAt, isShadowed, objectOf, plainName, type Root } from './root.ts';
-import { type Origin, type PrivateObject, permissionKeys, unknownValue } from './rows.ts';
+import { type Base, basePath, firstOverlayId, firstPrivateId, resolveBasePath } from '../../vfs/base.ts';
+import { absent, baseDigest, type Digest, isDirectoryDigest, unknown, unknownDirectory } from '../../vfs/digest.ts';
+import { type Edit, findEdits, isInPlace } from '../../vfs/private/edits.ts';
+import { originOf } from '../../vfs/private/origins.ts';
+import { PrivateState } from '../../vfs/private/private-state.ts';
+import {
+  type Accounts,
+  accountsOf,
+  changedIds,
+  changeOwners,
+  hasOwnAccounts,
+  idKeys,
+} from '../../vfs/private/renumber.ts';
+import { baseAt, isShadowed, objectOf, plainName, type Root } from '../../vfs/private/root.ts';
+import { type Origin, type PrivateObject, permissionKeys, unknownValue } from '../../vfs/private/rows.ts';
 
 export interface StoredBase {
   /** When the version was built or imported, in milliseconds since the epoch. */
@@ -17,35 +24,33 @@ export interface StoredBase {
   readonly load: () => Base | undefined;
 }
 
-/** Lists the stored versions of an image: the given one first, unless it is gone, and then the others, newest first. */
-export type ImageHistory = (version: string) => readonly StoredBase[];
-
-interface Past {
+export interface Past {
+  /** The stored versions of the image: the recorded one first, unless it is gone, and then the others, newest first. */
   readonly versions: readonly StoredBase[];
   /** The version that the tree records; undefined if it is gone. */
   readonly booted: Base | undefined;
+  /** When the journal's file was created; infinity if the file system does not tell. */
   readonly journalMadeMs: number;
 }
 
-/** Changes a rebased state that is not being served. Returns true if it has added anything. */
-export function* inferOrigins(root: Root, past: Past): Steps<boolean> {
+/** Changes a rebased state that is not being served. */
+export function* inferOrigins(root: Root, past: Past): Steps {
   const { state } = root;
   const { versions: history, journalMadeMs } = past;
-  let hasChanged = [yield* addWhiteouts(root), yield* inferOverrides(root, past)].includes(true);
+  yield* addWhiteouts(root);
+  yield* inferOverrides(root, past);
   for (const edit of yield* findEdits(root, (each) => mayHide(root, each))) {
     const origin = yield* inferredOrigin(root, edit, history, journalMadeMs);
     if (origin === undefined) continue;
     const copy = isInPlace(edit) ? state.objects.get(edit.id) : undefined;
     if (copy === undefined) state.names.get(edit.directory)?.setOrigin(edit.name, origin);
     else state.set({ ...copy, origin: origin.digest });
-    hasChanged = true;
   }
-  return (yield* doubtEarlierIds(root, past)) || hasChanged;
+  yield* doubtEarlierIds(root, past);
 }
 
 /** Format 1 never renumbered, so a file may have the id that its account had in an earlier version. */
-function* doubtEarlierIds(root: Root, { versions, journalMadeMs }: Past): Steps<boolean> {
-  let hasChanged = false;
+function* doubtEarlierIds(root: Root, { versions, journalMadeMs }: Past): Steps {
   for (const key of idKeys) {
     if (hasOwnAccounts(root, key)) continue;
     const now = yield* accountsOf(root, key);
@@ -61,23 +66,19 @@ function* doubtEarlierIds(root: Root, { versions, journalMadeMs }: Past): Steps<
       milliseconds(object) < journalMadeMs &&
       changes.some(({ builtMs, ids }) => builtMs <= milliseconds(object) && ids.has(object[key]));
     const newId = (object: PrivateObject) => (isDoubtful(object) ? unknownValue : undefined);
-    if (changes.length > 0 && (yield* changeOwners(root, key, newId))) hasChanged = true;
+    if (changes.length > 0) yield* changeOwners(root, key, newId);
   }
-  return hasChanged;
 }
 
 /** Format 1 has no whiteout for a file that was replaced and then removed. */
-function* addWhiteouts(root: Root): Steps<boolean> {
+function* addWhiteouts(root: Root): Steps {
   const { state, base } = root;
-  let hasChanged = false;
   yield* forEach(state.dropped, (id) => {
     const object = base.object(id);
     if (object === undefined || !state.objects.has(object.parent) || isShadowed(root, object)) return;
     if (state.names.get(object.parent)?.has(plainName(object))) return;
     state.apply({ whiteout: [object.parent, plainName(object)] });
-    hasChanged = true;
   });
-  return hasChanged;
 }
 
 function mayHide({ state }: Root, edit: Edit): boolean {
@@ -140,14 +141,13 @@ function* commonDigest(
  * An owner or mode follows the base only if each version that the node may have had agrees with it. Any other is the
  * node's. That is a conflict if it differs from the booted version's and may have been copied from another.
  */
-function* inferOverrides({ state, base }: Root, { versions, booted }: Past): Steps<boolean> {
+function* inferOverrides({ state, base }: Root, { versions, booted }: Past): Steps {
   const firstBuiltMs = Math.min(...versions.map(({ builtMs }) => builtMs));
   let isOlder = false;
   yield* forEach(state.objects.values(), (object) => {
     // An unchanged copy has the base's ctime.
     isOlder ||= object.id >= firstPrivateId && milliseconds(object) < firstBuiltMs;
   });
-  let hasChanged = false;
   yield* forEach(state.objects.others.values(), (object) => {
     const below = object.id < firstPrivateId && object.overrides === undefined ? base.object(object.id) : undefined;
     if (below === undefined) return;
@@ -164,7 +164,5 @@ function* inferOverrides({ state, base }: Root, { versions, booted }: Past): Ste
       object[key] !== below[key] && mayBeCopied(key) ? unknownValue : below[key],
     ]);
     state.set({ ...object, overrides: Object.fromEntries(overrides) });
-    hasChanged = true;
   });
-  return hasChanged;
 }
