@@ -21,7 +21,7 @@ export class Desktop {
   /** @param {string} directory on a tmpfs that ends with the benchmark */
   constructor(directory) {
     this.#directory = directory;
-    for (const name of ['dev/input', 'dev/pts', 'sessions', 'user'])
+    for (const name of ['dev/input', 'dev/pts', 'sessions', 'users', 'user'])
       mkdirSync(join(directory, name), { recursive: true });
     execFileSync('cp', ['-a', '/dev/null', '/dev/urandom', join(directory, 'dev')]);
     // A FIFO with a silent writer answers as a keyboard on which nobody types.
@@ -57,6 +57,7 @@ export class Desktop {
     this.#program = spawn(process.execPath, ['-e', userProgram], { stdio: 'ignore' }).pid;
     rmSync(join(this.#directory, 'sessions/c1'));
     writeFileSync(join(this.#directory, 'sessions/2'), 'UID=1000\nCLASS=user\nSTATE=active\nSEAT=seat0\nTYPE=x11\n');
+    writeFileSync(join(this.#directory, 'users/1000'), 'SEATS=seat0\n');
     mkdirSync(join(this.#directory, 'user/1000'));
   }
 

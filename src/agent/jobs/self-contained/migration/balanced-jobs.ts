@@ -33,6 +33,8 @@ export function joinBalancer(node: ThisNode, hosting: Hosting, balancer: Balance
   const { jobs } = hosting;
   const { inputs, isMoving } = balancer;
   let wasSeated = false;
+  /** True unless all jobs together are known to have their normal priority. */
+  let mayBeLow = true;
 
   const driver = new MigrationDriver(node, hosting, {
     incarnation: options.incarnation,
@@ -70,7 +72,9 @@ export function joinBalancer(node: ThisNode, hosting: Hosting, balancer: Balance
       const staying = hosting.guests().filter(({ goingTo, checkpoint }) => goingTo === undefined && !checkpoint.isBusy);
       const isCriuAtWork = isMoving() || jobs.values().some(({ checkpoint }) => checkpoint.isBusy);
       const isOwnAtWork = jobs.values().some(({ job, cpu }) => job.spec.home === self && cpu >= minActiveCpus);
-      hosting.engine.setLowPriority?.(isSeated && staying.length > 0 && !isCriuAtWork && !isOwnAtWork);
+      const isLow = isSeated && staying.length > 0 && !isCriuAtWork && !isOwnAtWork;
+      if (isLow || mayBeLow) hosting.engine.setLowPriority?.(isLow);
+      mayBeLow = isLow;
       for (const { job } of staying) job.setLowPriority(isSeated);
     }
     wasSeated = isSeated;
