@@ -14,6 +14,7 @@ import type { HttpRoutes } from '../../src/boot/http/server.ts';
 import type { BootAction } from '../../src/boot/plan.ts';
 import { scriptTemplate } from '../../src/cli/package.ts';
 import { nonceHeader, signatureHeader, signReport } from '../../src/cluster/messages/server/signature.ts';
+import { agentProtocol, outdatedHeader } from '../../src/cluster/protocol.ts';
 import { initFarm } from '../../src/config/edit/init-farm.ts';
 import type { Node } from '../../src/config/farm.ts';
 import { imagesSource } from '../../src/image/recipe.ts';
@@ -134,6 +135,21 @@ describe.each(['full', 'proxy', 'off'])('with dhcp: %s', (mode) => {
   afterEach(async () => {
     await stop();
     rmSync(top, { recursive: true });
+  });
+
+  it.each([
+    [agentProtocol, false],
+    [undefined, true],
+  ])('an agent with the protocol %s is told that it is outdated: %s', async (protocol, isTold) => {
+    const body = Buffer.from(JSON.stringify({ ...idleReport, protocol }));
+    const send = (nonce: string) =>
+      call('/agent/report', body, {
+        [nonceHeader]: nonce,
+        [signatureHeader]: signReport(nodesKey(live.key), nonce, body),
+      });
+    const answer = await send((await send(''))?.headers?.[nonceHeader] ?? '');
+    expect(answer?.kind).toBe('text');
+    expect(outdatedHeader in (answer?.headers ?? {})).toBe(isTold);
   });
 
   it('unsigned reports are accepted until the node signs; then forgeries and replays are rejected, even after a restart', async () => {
