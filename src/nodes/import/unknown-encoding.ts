@@ -20,6 +20,8 @@ const topLines = 10;
 const maxLinesTried = 20;
 const maxShownLength = 100;
 
+/** What decoders make of bytes that their encoding does not use. */
+const noLetter = /[\ufffd\x80-\x9f\p{Co}]/u;
 const secretWord = /pass|pw|secret|key|psk|token|auth|kennwort|wachtwoord|contrase|senha|has.o|heslo/i;
 
 /** Hides a line that names a secret, and all below such a heading. An element of XML has its name in its own line. */
@@ -38,7 +40,7 @@ export function unknownEncodingError(bytes: Buffer, source: string, decoding: De
     .take(maxLinesTried)
     .toArray();
   const [first = 0] = foreign;
-  const encodings = Object.keys(usualEncodings).filter((encoding) => !decode(bytes, encoding).includes('\ufffd'));
+  const encodings = Object.keys(usualEncodings).filter((encoding) => !noLetter.test(decode(bytes, encoding)));
   const readingsOf = (index: number) =>
     encodings
       .map((encoding) => {
@@ -60,8 +62,8 @@ export function unknownEncodingError(bytes: Buffer, source: string, decoding: De
       ({ encoding, text }) => `  ${encoding.padEnd(13)} ${usualEncodings[encoding]?.padEnd(24)} ${excerpt(text)}`,
     ),
   ];
-  const command = commandWith(readings[0]?.encoding ?? 'windows-1252');
-  const hint = `nothing was imported; save the list as UTF-8, or run this with the encoding that has the right letters:\n  ${command}`;
+  const [suggested = 'windows-1252'] = readings.map(({ encoding }) => encoding);
+  const hint = `nothing was imported; save the list as UTF-8, or run this, with another encoding if ${suggested} has wrong letters:\n  ${commandWith(suggested)}`;
   return new FarmError('import.encoding', message.join('\n  '), hint);
 }
 
