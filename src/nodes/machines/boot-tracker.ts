@@ -380,7 +380,7 @@ export class BootTracker {
   }
 }
 
-/** Formats an agent's system state: `degraded, agent 0.1.0, failed: home.mount`. */
+/** Formats an agent's system state: `degraded, agent VERSION, failed: home.mount`. */
 function systemText(report: AgentReport): string {
   const { system, version, failedUnits } = report;
   const slow = slowLinkWarning(report);
