@@ -10,7 +10,7 @@ const top = join(import.meta.dirname, '..');
 
 /** The files with doctor's checks, the problems of `farm status`, and the reasons of boot events. */
 const quotedFiles =
-  /^src\/(doctor\/(?!files\/|explain-|imported-image\/)|conflicts\/(findings|summary)|nodes\/machines\/|overlays\/managed\/|config\/(warnings|edit\/history\/heirs|disks\/replaced\/replacement-text)|roots\/(limit-obstacles|shared-place)|server\/obstacles\/|features\/sealed\/(admission|tunnel-service)|protocols\/(dhcp|tftp)\/)/;
+  /^src\/(doctor\/(?!files\/|explain-|imported-image\/)|conflicts\/(findings|summary)|nodes\/machines\/|overlays\/managed\/|config\/(warnings|edit\/history\/reuses|disks\/replaced\/replacement-text)|roots\/(limit-obstacles|shared-place)|server\/obstacles\/|features\/sealed\/(admission|tunnel-service)|protocols\/(dhcp|tftp)\/)/;
 
 /** The files whose single words are quoted too: the values of `reason` and `cause`. */
 const filesWithCodes = /^src\/(protocols\/dhcp\/exchange|nodes\/machines\/stuck\/problems)\.ts/;

@@ -27,7 +27,7 @@ import { SharedRun } from '../base/disk/shared-run.ts';
 import { errorMessage, FarmError } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import { configFile, overlayDirectory } from '../config/directory.ts';
-import type { Heir } from '../config/edit/history/heirs.ts';
+import type { AccountReuse } from '../config/edit/history/reuses.ts';
 import { readKey } from '../config/edit/key-file.ts';
 import { type Farm, type Network, nfsdPaths } from '../config/farm.ts';
 import { featureSettings } from '../config/features.ts';
@@ -81,7 +81,7 @@ export class LiveFarm {
   /** Why the last reload failed, if it did. The published farm is then older than farm.yaml. */
   rejection: Rejection | undefined;
   /** The users and groups that the published farm lacks, because they would get the files of former ones. */
-  heirs: readonly Heir[] = [];
+  reuses: readonly AccountReuse[] = [];
   private trust: string | undefined;
   private readonly options: LiveFarmOptions;
   private current: Published;
@@ -207,7 +207,7 @@ export class LiveFarm {
     this.goodSources = good;
     this.homeKeyNodes = new Set(reading.homeKeyNodes);
     this.packed = packed;
-    this.heirs = reading.heirs;
+    this.reuses = reading.reuses;
     this.trustInFile = reading.trustInFile;
     return { farm, overlay: [...files, ...programFiles], openmosixMap: map.text, ...indexFarm(farm) };
   }

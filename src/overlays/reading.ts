@@ -2,7 +2,7 @@
 
 import { loadFarm } from '../config/config.ts';
 import { followEdits } from '../config/edit/history/follow-edits.ts';
-import type { Heir } from '../config/edit/history/heirs.ts';
+import type { AccountReuse } from '../config/edit/history/reuses.ts';
 import { subordinateRanges } from '../config/edit/history/subordinate-ranges.ts';
 import type { Farm } from '../config/farm.ts';
 import { trustOf } from '../config/trust.ts';
@@ -32,7 +32,7 @@ export interface FarmReadRequest {
 
 export interface FarmReading extends FarmOverlay {
   readonly farm: Farm;
-  readonly heirs: readonly Heir[];
+  readonly reuses: readonly AccountReuse[];
   readonly trustInFile: string;
   readonly accountWarnings: readonly string[];
   readonly historyWarnings: readonly string[];
@@ -50,7 +50,7 @@ export function readFarm(request: FarmReadRequest): FarmReading {
   const written = { ...loaded, ...inForce, nfs, sshBetweenNodes };
   const found = readServerAccounts(written, accounts);
   const merged = found === undefined ? written : withServerAccounts(written, found);
-  const { farm, heirs, warnings: historyWarnings } = followEdits(merged, keepsHistory);
+  const { farm, reuses, warnings: historyWarnings } = followEdits(merged, keepsHistory);
   const { warnings: rangeWarnings } = subordinateRanges(farm, keepsHistory);
   const keys = hostKeys(directory, key);
   const overlay = renderFarmOverlay({ farm, directory, builtinOverlays, key, hostKey: keys.of, before });
@@ -64,7 +64,7 @@ export function readFarm(request: FarmReadRequest): FarmReading {
     faults,
     warnings: [...overlay.warnings, ...(keepsHistory ? rememberGivenLines(directory, overlay.files) : [])],
     farm,
-    heirs,
+    reuses,
     trustInFile: loaded.trust,
     accountWarnings: found?.warnings ?? [],
     historyWarnings: [...historyWarnings, ...rangeWarnings],

@@ -6,7 +6,7 @@ import { SendScheduler } from '../boot/http/send-scheduler.ts';
 import { isLoaderFile } from '../boot/loader-choice.ts';
 import { isInsider } from '../config/addresses/insiders.ts';
 import type { Obstacle } from '../config/disks/obstacle.ts';
-import { heirObstacle } from '../config/edit/history/heirs.ts';
+import { reuseObstacle } from '../config/edit/history/reuses.ts';
 import { ConflictWatch } from '../conflicts/watch.ts';
 import { runInWorker } from '../host/workers/run-in-worker.ts';
 import { hasLentNode } from '../image-store/lent-node.ts';
@@ -98,7 +98,7 @@ export class Wiring {
     this.nodeServices = nodeServices;
     const obstacles = (): readonly Obstacle[] => [
       ...stateObstacles(),
-      ...live.heirs.map(heirObstacle),
+      ...live.reuses.map(reuseObstacle),
       ...nodeServices.obstacles,
       ...this.features.flatMap((feature) => feature.obstacles?.() ?? []),
     ];

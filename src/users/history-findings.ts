@@ -6,7 +6,7 @@ import { configFile } from '../config/directory.ts';
 import { erasingError, readErasures } from '../config/edit/history/erasures.ts';
 import { exposesHashes } from '../config/edit/history/exposed-hashes.ts';
 import { GivenIds } from '../config/edit/history/given-ids.ts';
-import { heirObstacle } from '../config/edit/history/heirs.ts';
+import { reuseObstacle } from '../config/edit/history/reuses.ts';
 import { PasswordHistory } from '../config/edit/history/password-history.ts';
 import type { Farm } from '../config/farm.ts';
 import { withAccounts } from '../config/users/server-account-files.ts';
@@ -48,10 +48,10 @@ function erasureFindings({ directory }: Farm): readonly Finding[] {
 function recordFindings(farm: Farm): readonly Finding[] {
   const passwords = new PasswordHistory(farm.directory);
   const outdated = farm.users.filter((user) => passwords.isOutdated(user));
-  const heirs = new GivenIds(farm.directory).heirs(withAccounts(farm)).map(heirObstacle);
+  const reuses = new GivenIds(farm.directory).reuses(withAccounts(farm)).map(reuseObstacle);
   return [
     ...erasureFindings(farm),
-    ...heirs.map(({ message, hint }) => warning(message, hint)),
+    ...reuses.map(({ message, hint }) => warning(message, hint)),
     ...outdated.map(({ name }) =>
       warning(
         `${configFile} has a former password of ${name}, which is not in force`,

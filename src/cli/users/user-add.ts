@@ -7,7 +7,7 @@ import { editableText, parseFarm } from '../../config/config.ts';
 import { configFile } from '../../config/directory.ts';
 import { editAccounts } from '../../config/edit/history/edit-accounts.ts';
 import { GivenIds } from '../../config/edit/history/given-ids.ts';
-import { heirObstacle } from '../../config/edit/history/heirs.ts';
+import { reuseObstacle } from '../../config/edit/history/reuses.ts';
 import { entrySpans } from '../../config/edit/map-text.ts';
 import { insertUsers, type UserEntry } from '../../config/edit/users-text.ts';
 import { entryMaker, requireValidUsers } from '../../users/new-users.ts';
@@ -82,8 +82,8 @@ async function addUser(directory: string, login: string, options: AddOptions): P
     printNextSteps(edited.farm, users);
   });
   if (dryRun) return;
-  for (const heir of new GivenIds(directory).heirs(edited.farm).filter(({ name }) => name === login)) {
-    const { message, hint } = heirObstacle(heir);
+  for (const reuse of new GivenIds(directory).reuses(edited.farm).filter(({ name }) => name === login)) {
+    const { message, hint } = reuseObstacle(reuse);
     printNotice(`${message}; ${hint}`);
   }
   warnOfOverlayErrors(directory, edited);

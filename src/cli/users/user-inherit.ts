@@ -7,7 +7,7 @@ import { printable } from '../../base/printable.ts';
 import { configFile } from '../../config/directory.ts';
 import { editConfig } from '../../config/edit/edit-config.ts';
 import { GivenIds } from '../../config/edit/history/given-ids.ts';
-import type { Heir } from '../../config/edit/history/heirs.ts';
+import type { AccountReuse } from '../../config/edit/history/reuses.ts';
 import type { Farm } from '../../config/farm.ts';
 import { withAccounts } from '../../config/users/server-account-files.ts';
 import { farmDirectory } from '../options.ts';
@@ -20,27 +20,27 @@ export function userInherit(): Command {
     .argument('<names...>', 'logins or group names')
     .option(...jsonOption)
     .action(async (names: readonly string[], { json }: { readonly json?: boolean }, command: Command) => {
-      let heirs: readonly Heir[] = [];
+      let reuses: readonly AccountReuse[] = [];
       await editConfig(
         farmDirectory(command),
         (text) => text,
         false,
         (write, { farm }) => {
-          heirs = acceptHeirs(withAccounts(farm), names);
+          reuses = acceptReuses(withAccounts(farm), names);
           write();
         },
       );
-      report({ json }, heirs, () => {
-        for (const { name, former = 'a former account' } of heirs) console.log(`${name}: gets the files of ${former}`);
-        if (heirs.length === 0) printNotice('none of these has the number or home of a former account');
+      report({ json }, reuses, () => {
+        for (const { name, former = 'a former account' } of reuses) console.log(`${name}: gets the files of ${former}`);
+        if (reuses.length === 0) printNotice('none of these has the number or home of a former account');
       });
     });
 }
 
-function acceptHeirs(farm: Farm, names: readonly string[]): readonly Heir[] {
+function acceptReuses(farm: Farm, names: readonly string[]): readonly AccountReuse[] {
   const ids = new GivenIds(farm.directory);
-  const isNamed = ({ name }: Heir): boolean => names.includes(name);
-  const heirs = ids.heirs(farm).filter(isNamed);
+  const isNamed = ({ name }: AccountReuse): boolean => names.includes(name);
+  const reuses = ids.reuses(farm).filter(isNamed);
   const known = new Set([...farm.users, ...farm.groups].map(({ name }) => name));
   const others = names.filter((name) => !known.has(name));
   if (others.length > 0)
@@ -54,5 +54,5 @@ function acceptHeirs(farm: Farm, names: readonly string[]): readonly Heir[] {
   // The server watches farm.yaml, and not the history.
   const now = new Date();
   utimesSync(join(farm.directory, configFile), now, now);
-  return heirs;
+  return reuses;
 }

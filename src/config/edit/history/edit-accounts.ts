@@ -9,7 +9,7 @@ import { setPasswords } from '../users-text.ts';
 import { refuseReopening } from './erasures.ts';
 import { hideHashes } from './exposed-hashes.ts';
 import { rememberIds } from './given-ids.ts';
-import type { Heir } from './heirs.ts';
+import type { AccountReuse } from './reuses.ts';
 import { PasswordHistory } from './password-history.ts';
 
 /** Like `editConfig`. The ids are recorded first, so that a crash can waste one, but not give it twice. */
@@ -49,8 +49,8 @@ function refuseLockout({ farm, before }: EditedConfig): void {
   );
 }
 
-/** A command has checked the numbers that it gives. Accounts that were written by hand stay heirs. */
-function isNewIn({ before, farm }: EditedConfig): (heir: Heir) => boolean {
+/** A command has checked the numbers that it gives. A reuse that was written by hand is not accepted. */
+function isNewIn({ before, farm }: EditedConfig): (reuse: AccountReuse) => boolean {
   let earlier: Farm | undefined;
   return ({ of, name, id }) => {
     if (of === 'home') return false;

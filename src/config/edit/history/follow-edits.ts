@@ -9,25 +9,26 @@ import { editLockedConfig } from '../edit-config.ts';
 import { changeUsers, passwordChange } from '../users-text.ts';
 import { hideHashes } from './exposed-hashes.ts';
 import { GivenIds, rememberIds } from './given-ids.ts';
-import { type Heir, heirObstacle, withoutHeirs } from './heirs.ts';
+import { type AccountReuse, reuseObstacle, withoutReusingAccounts } from './reuses.ts';
 import { PasswordHistory } from './password-history.ts';
 
 /**
- * Returns the farm with the passwords in force, and without heirs. `written` includes the server's accounts. With
+ * Returns the farm with the passwords in force, and without the accounts that reuse a number or home.
+ * `written` includes the server's accounts. With
  * `mayWrite`, it also brings the history and farm.yaml up to date. A failure becomes a warning, because nodes must
  * boot all the same.
  */
 export function followEdits(
   written: Farm,
   mayWrite: boolean,
-): { readonly farm: Farm; readonly heirs: readonly Heir[]; readonly warnings: readonly string[] } {
+): { readonly farm: Farm; readonly reuses: readonly AccountReuse[]; readonly warnings: readonly string[] } {
   const warnings: string[] = [];
   let farm = written;
-  let heirs: readonly Heir[] = [];
+  let reuses: readonly AccountReuse[] = [];
   try {
     const ids = new GivenIds(farm.directory);
-    heirs = ids.heirs(farm);
-    warnings.push(...heirs.map((heir) => heirObstacle(heir).message));
+    reuses = ids.reuses(farm);
+    warnings.push(...reuses.map((reuse) => reuseObstacle(reuse).message));
     const passwords = new PasswordHistory(farm.directory);
     const own = written.users.filter(({ isFromServer }) => !isFromServer);
     const outdated = own.filter((user) => passwords.isOutdated(user));
@@ -41,7 +42,7 @@ export function followEdits(
     const hint = error instanceof FarmError ? error.hint : "check the permissions and the disk of the farm's directory";
     warnings.push(`the history of accounts cannot be kept: ${errorMessage(error)}; ${hint}`);
   }
-  return { farm: withoutHeirs(farm, heirs), heirs, warnings };
+  return { farm: withoutReusingAccounts(farm, reuses), reuses, warnings };
 }
 
 function update(written: Farm): void {

@@ -1,5 +1,5 @@
 // Remembers every uid and gid that the farm has had, and whose it is. Files keep these numbers, so nobody else may get
-// them. An account that has another's number or home is an heir, and is not recorded until somebody accepts it.
+// them. An account that reuses another's number or home is not recorded until somebody accepts it.
 import { lstatSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import * as z from 'zod';
@@ -8,7 +8,7 @@ import { sharedDirectory } from '../../directory.ts';
 import type { Farm } from '../../farm.ts';
 import { findShared } from '../../shared.ts';
 import type { Group, UserAccount } from '../../users/accounts.ts';
-import type { Heir } from './heirs.ts';
+import type { AccountReuse } from './reuses.ts';
 import { historyPath, readRecord, writeRecord } from './records.ts';
 
 /** An erased user has no `login`. `home` is absent if it is /home/LOGIN. */
@@ -71,13 +71,13 @@ export class GivenIds {
   }
 
   /** Returns the users and groups that would get the files of others. Throws system errors. */
-  heirs(farm: Accounts): readonly Heir[] {
+  reuses(farm: Accounts): readonly AccountReuse[] {
     const present = new Set(farm.users.map(({ uid }) => uid));
     const leftHomes = Map.groupBy(
       this.holders.values().filter(({ uid }) => !present.has(uid)),
       homeOf,
     );
-    const ofUsers = farm.users.flatMap((user): Heir[] => {
+    const ofUsers = farm.users.flatMap((user): AccountReuse[] => {
       const { name, uid, home } = user;
       const holder = this.holders.get(uid);
       // A user who has another login but the same home is renamed.
@@ -88,16 +88,16 @@ export class GivenIds {
       const former = leftHomes.get(home)?.find((each) => mayOwnHome(farm, each.uid, home));
       return former === undefined ? [] : [{ of: 'home', name, id: uid, former: `uid ${former.uid}` }];
     });
-    const heirUids = new Set(ofUsers.map(({ id }) => id));
+    const reusingUids = new Set(ofUsers.map(({ id }) => id));
     const owners = new Map(farm.users.map((user) => [user.name, user]));
     const members = membersOf(farm);
-    const ofGroups = farm.groups.flatMap(({ name, gid }): Heir[] => {
+    const ofGroups = farm.groups.flatMap(({ name, gid }): AccountReuse[] => {
       const given = this.groups.get(gid);
       if (given === undefined || given.names.includes(name)) return [];
       const owner = owners.get(name);
       // A user's own group goes with its user.
       const formerLogin = owner?.gid === gid ? this.holders.get(owner.uid)?.login : undefined;
-      if (owner?.gid === gid && (heirUids.has(owner.uid) || given.names.includes(formerLogin ?? ''))) return [];
+      if (owner?.gid === gid && (reusingUids.has(owner.uid) || given.names.includes(formerLogin ?? ''))) return [];
       // A group that has another name but the same members is renamed.
       return isDeepStrictEqual(given.members, members.get(gid))
         ? []
@@ -106,10 +106,10 @@ export class GivenIds {
     return [...ofUsers, ...ofGroups];
   }
 
-  /** Records the farm's accounts, except the heirs that `accepts` rejects. Returns true if anything is new. */
-  observe(farm: Accounts, accepts: (heir: Heir) => boolean = () => false): boolean {
+  /** Records the farm's accounts, except those whose reuse `accepts` rejects. Returns true if anything is new. */
+  observe(farm: Accounts, accepts: (reuse: AccountReuse) => boolean = () => false): boolean {
     const before = JSON.stringify(this.record());
-    const rejected = this.heirs(farm).filter((heir) => !accepts(heir));
+    const rejected = this.reuses(farm).filter((reuse) => !accepts(reuse));
     const users = new Set(rejected.flatMap(({ of, name }) => (of === 'gid' ? [] : name)));
     const gids = new Set(rejected.flatMap(({ of, id }) => (of === 'gid' ? id : [])));
     const ownGroups = new Set(farm.users.flatMap(({ name, gid }) => (users.has(name) ? `${name} ${gid}` : [])));
@@ -154,7 +154,7 @@ export class GivenIds {
   }
 }
 
-export function rememberIds(farm: Farm, accepts?: (heir: Heir) => boolean): void {
+export function rememberIds(farm: Farm, accepts?: (reuse: AccountReuse) => boolean): void {
   const ids = new GivenIds(farm.directory);
   if (ids.observe(farm, accepts)) ids.save();
 }

@@ -1,10 +1,10 @@
-// Keeps heirs from the nodes, and describes them. An heir is a user or group that has the number or the home of a former
-// one, and so would get its files. Pure.
+// Describes the users and groups that reuse the number or the home of a former one, and keeps them from the nodes, where
+// they would get its files. Pure.
 import type { Obstacle } from '../../disks/obstacle.ts';
 import type { Farm } from '../../farm.ts';
 
-export interface Heir {
-  /** The part that it shares with the former account. Only a group is the heir of a `gid`. */
+export interface AccountReuse {
+  /** The part that it shares with the former account. `gid` is only for a group. */
   readonly of: 'uid' | 'home' | 'gid';
   readonly name: string;
   /** Its uid or gid. */
@@ -14,10 +14,10 @@ export interface Heir {
 }
 
 /** Returns the farm without these users and groups, and without the users whose primary group is among them. */
-export function withoutHeirs(farm: Farm, heirs: readonly Heir[]): Farm {
-  if (heirs.length === 0) return farm;
-  const uids = new Set(heirs.flatMap(({ of, id }) => (of === 'gid' ? [] : id)));
-  const gids = new Set(heirs.flatMap(({ of, id }) => (of === 'gid' ? id : [])));
+export function withoutReusingAccounts(farm: Farm, reuses: readonly AccountReuse[]): Farm {
+  if (reuses.length === 0) return farm;
+  const uids = new Set(reuses.flatMap(({ of, id }) => (of === 'gid' ? [] : id)));
+  const gids = new Set(reuses.flatMap(({ of, id }) => (of === 'gid' ? id : [])));
   const ownGids = new Map(farm.users.flatMap(({ name, uid, gid }) => (uids.has(uid) ? [[name, gid] as const] : [])));
   const gone = farm.groups.filter(({ name, gid }) => gids.has(gid) || ownGids.get(name) === gid);
   const goneNames = new Set(gone.map(({ name }) => name));
@@ -30,7 +30,7 @@ export function withoutHeirs(farm: Farm, heirs: readonly Heir[]): Farm {
   };
 }
 
-export function heirObstacle({ of, name, id, former }: Heir): Obstacle {
+export function reuseObstacle({ of, name, id, former }: AccountReuse): Obstacle {
   const texts = {
     uid: [
       `nodes do not get the user ${name}: uid ${id} belonged to ${former ?? 'an erased user'}, whose files may still have it`,
