@@ -108,9 +108,9 @@ it('every README below a part is linked from another README, so that a reader ca
 
 it('source files refer only to existing docs pages and section numbers', () => {
   const readable = sources.filter((path) => /\.(?:ts|mjs|yaml|hbs)$/.test(path));
-  // `docs/reference/openmosix.md 4.1` is the section with the heading `### 4.1 admin`.
+  // `src/agent/openmosix.md 4.1` is the section with the heading `### 4.1 admin`.
   const named = readable.flatMap((source) =>
-    [...textOf(source).matchAll(/\b(docs\/[\w/.-]+\.md)(?: (\d+(?:\.\d+)?)\b)?/g)].map(([, path = '', section]) => ({
+    [...textOf(source).matchAll(/\b((?:docs|src)\/[\w/.-]+\.md)(?: (\d+(?:\.\d+)?)\b)?/g)].map(([, path = '', section]) => ({
       source,
       path,
       section,

@@ -1,5 +1,5 @@
 // Predicts the age of gossiped information, using the formulas of gossimon (MOSIX). In each step, each of N nodes sends
-// its `window` freshest entries to a random peer. Ages are in steps. See docs/reference/openmosix.md 5.4.
+// its `window` freshest entries to a random peer. Ages are in steps. See src/agent/openmosix.md 5.4.
 
 /** Returns how many nodes have an entry that is `steps` old. */
 export function spread(nodes: number, steps: number): number {

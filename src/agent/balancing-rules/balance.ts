@@ -1,6 +1,6 @@
 // Decentralized load balancing as in openMosix: decides which job to migrate next, and where. Each node applies these
 // rules to its own jobs once per round, using gossip data. See docs/reference/balancer.md (rules),
-// src/agent/balancing-rules/README.md (rationale) and docs/reference/openmosix.md 5.3 (Kerrighed, Barak, Amir et al.).
+// src/agent/balancing-rules/README.md (rationale) and src/agent/openmosix.md 5.3 (Kerrighed, Barak, Amir et al.).
 //
 // The first of these rules that finds a move decides:
 //

@@ -1,4 +1,4 @@
-// The balancer's view of a job: resource demand, constraints and migration cost (docs/reference/openmosix.md 5.3 to
+// The balancer's view of a job: resource demand, constraints and migration cost (src/agent/openmosix.md 5.3 to
 // 5.6).
 
 /** The node with which a job exchanges most messages: its home, or the node whose files it reads. */

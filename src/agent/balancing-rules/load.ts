@@ -1,5 +1,5 @@
 // openMosix's units of load and speed, and how load is smoothed.
-// docs/reference/openmosix.md 5.1 and 5.2 (Kerrighed's re-implementation of MOSIX).
+// src/agent/openmosix.md 5.1 and 5.2 (Kerrighed's re-implementation of MOSIX).
 
 /**
  * The standard CPU deflates the yardstick text at 10 MB/s (agent/machine/speed.ts), roughly a 1 GHz Pentium III.

@@ -1,4 +1,4 @@
-// Initial job placement for `mosrun -b`, which avoids a later migration (docs/reference/openmosix.md 3.3 and 5.3).
+// Initial job placement for `mosrun -b`, which avoids a later migration (src/agent/openmosix.md 3.3 and 5.3).
 import { demandAt, ownMachine } from './balance.ts';
 import { addDemand, marginalCost, scaleOf } from './cost.ts';
 import type { Job } from './job.ts';

@@ -1,4 +1,4 @@
-// Node discovery without a map, modelled on omdiscd (docs/reference/openmosix.md 2): nodes announce themselves and
+// Node discovery without a map, modelled on omdiscd (src/agent/openmosix.md 2): nodes announce themselves and
 // peers reply. Unlike omdiscd, it expires dead nodes, announces departures, resolves id collisions and trusts a peer
 // only after it echoes our incarnation.
 import { type Ipv4, ipv4Number } from '../../base/addresses.ts';

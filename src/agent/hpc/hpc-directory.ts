@@ -1,4 +1,4 @@
-// The directory /hpc, with the files of openMosix's /proc/hpc. Source: docs/reference/openmosix.md 4.1 to 4.5.
+// The directory /hpc, with the files of openMosix's /proc/hpc. Source: src/agent/openmosix.md 4.1 to 4.5.
 // docs/reference/hpc.md describes the files for users.
 
 import type { Clock } from '../../base/clock.ts';

@@ -1,5 +1,5 @@
 // /hpc/jobs/PID for this home node's jobs (/proc/PID in openMosix) and /hpc/remote/PID for guests. See
-// docs/reference/openmosix.md 4.5 and 4.6.
+// src/agent/openmosix.md 4.5 and 4.6.
 
 import type { LiveDirectory, LiveFile, LiveObject } from '../../vfs/live-tree.ts';
 import { TreeError } from '../../vfs/tree.ts';

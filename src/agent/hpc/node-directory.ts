@@ -1,4 +1,4 @@
-// The directories /hpc/nodes/N: one file for each value of a node. Source: docs/reference/openmosix.md 4.3.
+// The directories /hpc/nodes/N: one file for each value of a node. Source: src/agent/openmosix.md 4.3.
 import { isPresumedUp, statusBits, utilizability } from '../../cluster/status-bits.ts';
 import type { LiveFile, LiveObject } from '../../vfs/live-tree.ts';
 import type { HpcNode } from './info.ts';

@@ -1,4 +1,4 @@
-// The values and commands exposed by /hpc. See docs/reference/openmosix.md 4.
+// The values and commands exposed by /hpc. See src/agent/openmosix.md 4.
 
 import type { AdminFlags } from '../../cluster/entry.ts';
 import type { HpcNode } from './info.ts';

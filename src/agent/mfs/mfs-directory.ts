@@ -1,4 +1,4 @@
-// The directory /mfs: a name for each node, and symlinks such as `here` and `home`. docs/reference/openmosix.md 6.
+// The directory /mfs: a name for each node, and symlinks such as `here` and `home`. src/agent/openmosix.md 6.
 // The symlink `selected` relies on proc_pid_fd(5).
 import type { LiveDirectory } from '../../vfs/live-tree.ts';
 

@@ -1,4 +1,4 @@
-// Parses a node's initial settings from /etc/openmosix/openmosix.config. See docs/reference/openmosix.md 1.7.
+// Parses a node's initial settings from /etc/openmosix/openmosix.config. See src/agent/openmosix.md 1.7.
 import { FarmError } from '../../base/errors.ts';
 import { noFlags } from '../../cluster/entry.ts';
 import { hoursPattern, maxAwayMinutes } from '../../cluster/formats/openmosix-config.ts';

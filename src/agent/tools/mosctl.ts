@@ -1,4 +1,4 @@
-// mosctl: administers this node and queries others. See openMosix mosctl(1), docs/reference/openmosix.md 3.2.
+// mosctl: administers this node and queries others. See openMosix mosctl(1), src/agent/openmosix.md 3.2.
 import { FarmError } from '../../base/errors.ts';
 import { isPresumedUp, utilizability } from '../../cluster/status-bits.ts';
 import { decayFactors } from '../balancing-rules/job.ts';

@@ -1,4 +1,4 @@
-// mosmon: shows the cluster as a bar chart in a terminal. openMosix mosmon(1), docs/reference/openmosix.md 3.4.
+// mosmon: shows the cluster as a bar chart in a terminal. openMosix mosmon(1), src/agent/openmosix.md 3.4.
 import { defaultMonitorView, handleMonitorKey, helpLines, type MonitorView } from '../../cluster/monitor.ts';
 import { watch } from '../../cluster/monitor-terminal.ts';
 import { allNodes, findNode, selfNode } from './hpc.ts';

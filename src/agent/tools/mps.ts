@@ -1,4 +1,4 @@
-// mps: runs ps(1) and adds the node that each process is on. openMosix mps(1), docs/reference/openmosix.md 3.5.
+// mps: runs ps(1) and adds the node that each process is on. openMosix mps(1), src/agent/openmosix.md 3.5.
 import { FarmError } from '../../base/errors.ts';
 import type { HpcJob } from '../hpc/info.ts';
 import { type Hpc, homeJobs, jobOrProcess, selfNode } from './hpc.ts';

@@ -1,4 +1,4 @@
-// mtop: runs top(1) and adds each process' node in a column N#. openMosix mtop(1), docs/reference/openmosix.md 3.5.
+// mtop: runs top(1) and adds each process' node in a column N#. openMosix mtop(1), src/agent/openmosix.md 3.5.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { FarmError } from '../../base/errors.ts';

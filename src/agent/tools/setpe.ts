@@ -1,4 +1,4 @@
-// setpe: sets, shows and removes the map of this node. openMosix setpe(1), docs/reference/openmosix.md 1.3 and 1.4.
+// setpe: sets, shows and removes the map of this node. openMosix setpe(1), src/agent/openmosix.md 1.3 and 1.4.
 import { type Ipv4, isLoopback, parseIpv4 } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
 import { type Hosts, parseHosts } from '../../cluster/map/hosts.ts';

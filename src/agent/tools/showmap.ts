@@ -1,4 +1,4 @@
-// showmap: prints the map in hexadecimal columns, this node's line first. docs/reference/openmosix.md 1.6.
+// showmap: prints the map in hexadecimal columns, this node's line first. src/agent/openmosix.md 1.6.
 import { parseMap } from '../../cluster/map/map.ts';
 import type { MapEntry } from '../../cluster/map/map-entry.ts';
 import { selfNode } from './hpc.ts';

@@ -1,5 +1,5 @@
 // Converts later map formats to openMosix's. MOSIX2 uses `host count [flags]` lines and numbers nodes in file order
-// (docs/reference/openmosix.md 1.5).
+// (src/agent/openmosix.md 1.5).
 
 import { FarmError } from '../../base/errors.ts';
 import { withPlainSpacing } from '../../base/files/plain-spacing.ts';
