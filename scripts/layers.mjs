@@ -54,6 +54,8 @@ export const layers = defineRule({
 /** Returns why `file` may not import `target`. Both paths are relative to src/. */
 function importError(file, target) {
   if (file === 'features/index.ts') return undefined;
+  // The entry point of the browser's program passes down what features add to it.
+  if (file === 'web/browser/main.tsx' && /^features\/[^/]+\/browser\/index\.tsx$/.test(target)) return undefined;
   if (target === 'features/index.ts')
     return entryPoints.includes(file)
       ? undefined

@@ -110,11 +110,13 @@ it('source files refer only to existing docs pages and section numbers', () => {
   const readable = sources.filter((path) => /\.(?:ts|mjs|yaml|hbs)$/.test(path));
   // `src/agent/openmosix.md 4.1` is the section with the heading `### 4.1 admin`.
   const named = readable.flatMap((source) =>
-    [...textOf(source).matchAll(/\b((?:docs|src)\/[\w/.-]+\.md)(?: (\d+(?:\.\d+)?)\b)?/g)].map(([, path = '', section]) => ({
-      source,
-      path,
-      section,
-    })),
+    [...textOf(source).matchAll(/\b((?:docs|src)\/[\w/.-]+\.md)(?: (\d+(?:\.\d+)?)\b)?/g)].map(
+      ([, path = '', section]) => ({
+        source,
+        path,
+        section,
+      }),
+    ),
   );
   const pathExists = (path: string, section: string | undefined): boolean =>
     existsSync(join(top, path)) &&

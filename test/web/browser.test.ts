@@ -1,9 +1,9 @@
 // Tests the pure parts of the browser's code: fitting the room, searching, and which power buttons are shown.
 import { expect, test } from 'vitest';
+import { searchSchool } from '../../src/features/school/browser/search.ts';
 import { fitRoom } from '../../src/web/browser/fit.ts';
 import { extent, fullCell } from '../../src/web/browser/layout.ts';
 import { possibleActions } from '../../src/web/browser/power-actions.ts';
-import { search } from '../../src/web/browser/search.ts';
 import type { Account, Machine, Place, RoomMaps } from '../../src/web/schemas.ts';
 
 const laptop = { width: 930, height: 580, isPhone: false };
@@ -91,6 +91,6 @@ test.each([
   ['00:7a', 'n1 n10 n11'],
   ['nobody', ''],
 ])('searching for "%s" finds "%s"', (text, expected) => {
-  const { machines, pupils } = search(text, room, classes);
+  const { machines, pupils } = searchSchool(text, room, classes);
   expect([...machines, ...pupils.map(({ login }) => login)].join(' ')).toBe(expected);
 });

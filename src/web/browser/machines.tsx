@@ -1,4 +1,5 @@
 // Details and actions for the selected machines.
+import type { ComponentChildren } from 'preact';
 import type { Account, Lab, Machine, RoomMaps, Use } from '../schemas.ts';
 import { type Act, boot, namesText, power, setImage } from './actions.ts';
 import { callApi } from './api-client.ts';
@@ -7,8 +8,6 @@ import { formatBytes, formatDuration, formatTime, peopleText, percent, personNam
 import { fieldsOf } from './forms.ts';
 import { Jobs } from './jobs.tsx';
 import { type PowerAction, possibleActions } from './power-actions.ts';
-import { Pupils } from './school/pupils.tsx';
-import type { Pupil } from './search.ts';
 import { Sparklines } from './sparklines.tsx';
 import { useApi } from './use-api.ts';
 
@@ -17,8 +16,8 @@ interface MachinesProps {
   readonly room: RoomMaps;
   readonly isAdmin: boolean;
   readonly isTeacher: boolean;
-  /** The pupils who are logged in at the machine, if one is selected. */
-  readonly pupils: readonly Pupil[];
+  /** The people who are logged in at the machine, if one is selected. */
+  readonly people: ComponentChildren;
   readonly act: Act;
   readonly move: (job: string, node: string | undefined) => void;
   readonly close: () => void;
@@ -26,7 +25,7 @@ interface MachinesProps {
 
 const labIntervalMs = 2000;
 
-export function Machines({ names, room, isAdmin, isTeacher, pupils, act, move, close }: MachinesProps) {
+export function Machines({ names, room, isAdmin, isTeacher, people, act, move, close }: MachinesProps) {
   const [name = ''] = names;
   const machine = names.length === 1 ? room.machines.get(name) : undefined;
   const lab = useApi<Lab>(isAdmin ? '/lab' : undefined, labIntervalMs);
@@ -40,7 +39,7 @@ export function Machines({ names, room, isAdmin, isTeacher, pupils, act, move, c
         </button>
       </h2>
       {machine && <Facts machine={machine} use={room.uses.get(name)} isBrief={isTeacher} />}
-      {pupils.length > 0 && <Pupils key={`at ${name}`} pupils={pupils} room={room} act={act} />}
+      {people}
       {lab.answer && <PowerButtons names={names} room={room} lab={inLab} act={act} />}
       {lab.refusal && <p class="hint">{lab.refusal}</p>}
       {isAdmin && <BootForms names={names} act={act} />}

@@ -1,6 +1,7 @@
 // Web UI entry point: token login, live updates and command notifications.
 import { render } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
+import { usePupils } from '../../features/school/browser/index.tsx';
 import type { Session } from '../schemas.ts';
 import type { Act } from './actions.ts';
 import { apiErrorText, callApi } from './api-client.ts';
@@ -58,6 +59,7 @@ function App({ first, errorText }: { readonly first: Session; readonly errorText
           session={session}
           act={act}
           signIn={signIn}
+          usePeople={usePupils}
           signOut={() => change('', '/logout', {})}
         />
       )}

@@ -1,7 +1,6 @@
 // Main layout: header with totals, floor plan and sidebar.
 
-import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import type { SchoolClassView } from '../class-schemas.ts';
+import { useEffect, useRef, useState } from 'preact/hooks';
 import type { RoomMaps, Session } from '../schemas.ts';
 import { type Act, moveJob, savePlaces } from './actions.ts';
 import { Activities } from './activities.tsx';
@@ -10,14 +9,11 @@ import { jobName, pluralize, statusClass } from './format.ts';
 import { fieldsOf } from './forms.ts';
 import { Login } from './login.tsx';
 import { Machines } from './machines.tsx';
+import type { UsePeople } from './people.ts';
 import { focusMachine, Plan } from './plan.tsx';
 import { Problems } from './problems.tsx';
-import { Classes } from './school/classes.tsx';
-import { Pupils } from './school/pupils.tsx';
-import { type Pupil, pupilsOf, search } from './search.ts';
 import { Sparklines } from './sparklines.tsx';
 import { UnknownMachines } from './unknown-machines.tsx';
-import { useApi } from './use-api.ts';
 
 interface RoomProps {
   readonly room: RoomMaps;
@@ -25,32 +21,25 @@ interface RoomProps {
   readonly act: Act;
   readonly signIn: (credentials: object) => void;
   readonly signOut: () => void;
+  readonly usePeople: UsePeople;
 }
 
-const noClasses: readonly SchoolClassView[] = [];
 const statusLabels = { up: 'up', booting: 'booting', bad: 'down', off: 'off' };
 
-export function Room({ room, session, act, signIn, signOut }: RoomProps) {
+export function Room({ room, session, act, signIn, signOut, usePeople }: RoomProps) {
   const [chosen, select] = useState<readonly string[]>([]);
   const [isArranging, setArranging] = useState(false);
   const [moving, setMoving] = useState<ReadonlySet<string>>(new Set());
-  const [found, setFound] = useState<readonly Pupil[]>([]);
   const isSignedIn = session.user !== undefined;
   const isAdmin = session.role === 'admin';
   const isTeacher = session.role === 'teacher';
-  const { answer: classes = noClasses, refusal } = useApi<readonly SchoolClassView[]>(
-    isSignedIn ? '/classes' : undefined,
-  );
-  const pupilsByLogin = useMemo(
-    () => new Map(classes.flatMap(pupilsOf).map((pupil) => [pupil.login, pupil])),
-    [classes],
-  );
+  const people = usePeople(room, session, act);
   const selected = chosen.filter((name) => room.machines.has(name));
   const side = useRef<HTMLElement>(null);
   useEffect(() => void side.current?.scrollTo({ top: 0 }), [chosen]);
   const pick = (names: readonly string[]): void => {
     select(names);
-    setFound([]);
+    people.clearResults();
   };
   const show = (names: readonly string[]): void => {
     pick(names);
@@ -66,20 +55,20 @@ export function Room({ room, session, act, signIn, signOut }: RoomProps) {
   };
   const find = (event: SubmitEvent): void => {
     const wanted = fieldsOf(event)('wanted');
-    const { machines, pupils } = wanted.trim() === '' ? { machines: [], pupils: [] } : search(wanted, room, classes);
+    if (wanted.trim() === '') {
+      pick([]);
+      void act('', Promise.resolve(''));
+      return;
+    }
+    const { machines, count } = people.find(wanted);
     select(machines);
-    setFound(pupils);
-    // Otherwise the pupils are the result, and a phone would scroll past them.
-    if (pupils.length === 0) focusMachine(machines[0] ?? '');
-    const counts = [
-      pluralize(machines.length, 'machine'),
-      ...(pupils.length > 0 ? [pluralize(pupils.length, 'pupil')] : []),
-    ];
-    void act('', Promise.resolve(wanted.trim() === '' ? '' : `${counts.join(' and ')} found`));
+    // Otherwise the people are the result, and a phone would scroll past them.
+    if (count === undefined) focusMachine(machines[0] ?? '');
+    const counts = [pluralize(machines.length, 'machine'), ...(count === undefined ? [] : [count])];
+    void act('', Promise.resolve(`${counts.join(' and ')} found`));
   };
-  const seated = selected.length === 1 ? (room.uses.get(selected[0] ?? '')?.people ?? []) : [];
-  // A teacher can do nothing with several machines, and finds more in the list of pupils.
-  const showsSelection = isTeacher ? selected.length === 1 && found.length === 0 : selected.length > 0;
+  // A teacher can do nothing with several machines, and finds more in the list of people.
+  const showsSelection = isTeacher ? selected.length === 1 && !people.hasResults : selected.length > 0;
   const all = [...room.machines.values()].map(statusClass);
   return (
     <>
@@ -98,12 +87,7 @@ export function Room({ room, session, act, signIn, signOut }: RoomProps) {
           {isAdmin && <span>{pluralize(room.jobs.size, 'job')}</span>}
         </p>
         <form onSubmit={find}>
-          <input
-            name="wanted"
-            type="search"
-            aria-label="Find"
-            placeholder={classes.length > 0 ? 'PC, name or class' : 'Find a machine'}
-          />
+          <input name="wanted" type="search" aria-label="Find" placeholder={people.searchHint ?? 'Find a machine'} />
         </form>
         {isSignedIn && (
           <p class="buttons">
@@ -135,23 +119,13 @@ export function Room({ room, session, act, signIn, signOut }: RoomProps) {
               room={room}
               isAdmin={isAdmin}
               isTeacher={isTeacher}
-              pupils={found.length > 0 ? [] : seated.flatMap((login) => pupilsByLogin.get(login) ?? [])}
+              people={selected.length === 1 && !people.hasResults && people.atMachine(selected[0] ?? '')}
               act={act}
               move={move}
               close={() => select([])}
             />
           )}
-          {found.length > 0 && (
-            <section aria-label="Pupils found">
-              <h2>
-                {pluralize(found.length, 'pupil')}
-                <button type="button" onClick={() => pick([])}>
-                  Close
-                </button>
-              </h2>
-              <Pupils pupils={found} room={room} act={act} />
-            </section>
-          )}
+          {people.hasResults && people.results(() => pick([]))}
           {!isTeacher && (
             <>
               <BootProgress room={room} />
@@ -160,8 +134,7 @@ export function Room({ room, session, act, signIn, signOut }: RoomProps) {
               <UnknownMachines room={room} isAdmin={isAdmin} act={act} />
             </>
           )}
-          {refusal && <p class="hint">{refusal}</p>}
-          {classes.length > 0 && <Classes classes={classes} room={room} act={act} />}
+          {people.sections}
           {!isSignedIn && <Login session={session} signIn={signIn} />}
           {isAdmin && (
             <section aria-label="The last hour">

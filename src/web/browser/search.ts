@@ -1,13 +1,5 @@
-// Finds machines and pupils by what the user types.
-import type { SchoolClassView } from '../class-schemas.ts';
+// Finds machines by what the user types.
 import type { Account, RoomMaps } from '../schemas.ts';
-
-export type Pupil = SchoolClassView['pupils'][number] & { readonly class: string };
-
-export interface Found {
-  readonly machines: readonly string[];
-  readonly pupils: readonly Pupil[];
-}
 
 /** Letters that Unicode does not decompose. */
 const plainLetters: Readonly<Record<string, string>> = {
@@ -22,7 +14,7 @@ const plainLetters: Readonly<Record<string, string>> = {
 };
 
 /** Drops case and accents, which few keyboards have all of. */
-function folded(text: string): string {
+export function folded(text: string): string {
   return text
     .normalize('NFKD')
     .toLowerCase()
@@ -30,35 +22,28 @@ function folded(text: string): string {
     .replace(/[ßøłđıæœ’]/g, (letter) => plainLetters[letter] ?? letter);
 }
 
-/** As `classKey` on the server: 07A is 7a. */
-function foldedClass(name: string): string {
-  return folded(name).replace(/^0+(?=\d)| /g, '');
+/** Returns true if each word of `wanted` occurs in one of `texts`. */
+export function hasWords(wanted: string, texts: readonly (string | undefined)[]): boolean {
+  const all = folded(texts.join(' '));
+  return folded(wanted)
+    .trim()
+    .split(/[\s,]+/)
+    .every((word) => all.includes(word));
 }
 
-export function pupilsOf({ name, pupils }: SchoolClassView): readonly Pupil[] {
-  return pupils.map((pupil) => ({ ...pupil, class: name }));
+/** Returns the machines at which one of the wanted accounts is logged in. */
+export function machinesWith(room: RoomMaps, isWanted: (account: Account) => boolean): readonly string[] {
+  return [...room.machines.keys()].filter((name) => room.uses.get(name)?.accounts.some(isWanted));
 }
 
-/** The whole name of a machine or a class finds only that: 7a is also part of 17a, and of MAC addresses. */
-export function search(text: string, room: RoomMaps, classes: readonly SchoolClassView[]): Found {
-  const wanted = folded(text).trim();
-  if (room.machines.has(wanted)) return { machines: [wanted], pupils: [] };
-  const words = wanted.split(/[\s,]+/);
-  const hasWords = (texts: readonly (string | undefined)[]): boolean => {
-    const all = folded(texts.join(' '));
-    return words.every((word) => all.includes(word));
-  };
-  const isWantedClass = (name = ''): boolean => foldedClass(name) === foldedClass(wanted);
-  const isClass = classes.some(({ name }) => isWantedClass(name));
-  const matches = (account: Account): boolean =>
-    isClass ? isWantedClass(account.class) : hasWords([account.login, account.fullName, account.class]);
-  // A pupil can be in several classes, while her account names only the main one.
-  const matching = classes.flatMap(pupilsOf).filter(matches);
-  const pupils = new Map(matching.map((pupil) => [pupil.login, pupil]));
-  const isFound = (account: Account): boolean => pupils.has(account.login) || matches(account);
-  const machines = [...room.machines].filter(
-    ([name, { address, mac }]) =>
-      (!isClass && hasWords([name, address, mac])) || room.uses.get(name)?.accounts.some(isFound),
+/** Returns the machines whose name or addresses match, and those at which one of the wanted accounts is logged in. */
+export function searchMachines(
+  text: string,
+  room: RoomMaps,
+  isWanted: (account: Account) => boolean,
+): readonly string[] {
+  const inUse = new Set(machinesWith(room, isWanted));
+  return [...room.machines].flatMap(([name, { address, mac }]) =>
+    inUse.has(name) || hasWords(text, [name, address, mac]) ? name : [],
   );
-  return { machines: machines.map(([name]) => name), pupils: [...pupils.values()] };
 }

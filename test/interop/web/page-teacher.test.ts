@@ -10,7 +10,7 @@ import { loadFarm } from '../../../src/config/config.ts';
 import { editConfig } from '../../../src/config/edit/edit-config.ts';
 import { changeUsers, type UserChange } from '../../../src/config/edit/users-text.ts';
 import { recordBackup } from '../../../src/features/backup/last-backup.ts';
-import { classesSchema } from '../../../src/web/class-schemas.ts';
+import { classesSchema } from '../../../src/features/school/page/schemas.ts';
 import { roomSchema } from '../../../src/web/schemas.ts';
 import { openBrowser, type PageBrowser, tile } from '../../support/browser.ts';
 import { crypt, hashPassword } from '../../support/crypt.ts';

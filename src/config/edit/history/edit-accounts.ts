@@ -9,8 +9,8 @@ import { setPasswords } from '../users-text.ts';
 import { refuseReopening } from './erasures.ts';
 import { hideHashes } from './exposed-hashes.ts';
 import { rememberIds } from './given-ids.ts';
-import type { AccountReuse } from './reuses.ts';
 import { PasswordHistory } from './password-history.ts';
+import type { AccountReuse } from './reuses.ts';
 
 /** Like `editConfig`. The ids are recorded first, so that a crash can waste one, but not give it twice. */
 export async function editAccounts(

@@ -9,8 +9,8 @@ import { editLockedConfig } from '../edit-config.ts';
 import { changeUsers, passwordChange } from '../users-text.ts';
 import { hideHashes } from './exposed-hashes.ts';
 import { GivenIds, rememberIds } from './given-ids.ts';
-import { type AccountReuse, reuseObstacle, withoutReusingAccounts } from './reuses.ts';
 import { PasswordHistory } from './password-history.ts';
+import { type AccountReuse, reuseObstacle, withoutReusingAccounts } from './reuses.ts';
 
 /**
  * Returns the farm with the passwords in force, and without the accounts that reuse a number or home.

@@ -8,8 +8,8 @@ import { sharedDirectory } from '../../directory.ts';
 import type { Farm } from '../../farm.ts';
 import { findShared } from '../../shared.ts';
 import type { Group, UserAccount } from '../../users/accounts.ts';
-import type { AccountReuse } from './reuses.ts';
 import { historyPath, readRecord, writeRecord } from './records.ts';
+import type { AccountReuse } from './reuses.ts';
 
 /** An erased user has no `login`. `home` is absent if it is /home/LOGIN. */
 const holderSchema = z.object({

@@ -3,8 +3,8 @@
 import { printable } from '../../../base/printable.ts';
 import { table } from '../../../cli/text.ts';
 import { printNotice } from '../../../cli/users/user-output.ts';
-import type { Handouts, Preview, Report } from '../../../web/class-schemas.ts';
-import { differentHint, outcomeOf, problemsOf } from '../../../web/transfer-outcome.ts';
+import { differentHint, outcomeOf, problemsOf } from '../handouts/outcome.ts';
+import type { Handouts, Preview, Report } from '../page/schemas.ts';
 
 export function printReport(report: Report): void {
   const { folder, pupils } = report;

@@ -9,14 +9,14 @@ import { loadFarm } from '../../../config/config.ts';
 import { runAsServerHint } from '../../../config/edit/control-client.ts';
 import { parseSize } from '../../../config/quantities.ts';
 import { canServeAllUsers } from '../../../vfs/disk/open-disk-tree.ts';
-import type { Report } from '../../../web/class-schemas.ts';
-import { outcomeOf } from '../../../web/transfer-outcome.ts';
 import { collect } from '../handouts/collect.ts';
 import { handOut, type TransferOptions } from '../handouts/hand-out.ts';
 import { Lesson } from '../handouts/lesson.ts';
 import { listHandouts } from '../handouts/list-handouts.ts';
+import { outcomeOf } from '../handouts/outcome.ts';
 import { planHandout, previewOf } from '../handouts/plan-handout.ts';
 import { QuotaCharges } from '../handouts/quota-charges.ts';
+import type { Report } from '../page/schemas.ts';
 import { printFolders, printHandouts, printPreview, printReport } from './handouts-output.ts';
 
 interface Options {

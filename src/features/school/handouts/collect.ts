@@ -6,13 +6,13 @@ import { printable } from '../../../base/printable.ts';
 import type { UserAccount } from '../../../config/users/accounts.ts';
 import { minChargedBytes } from '../../../vfs/disk/owner-usage.ts';
 import type { Components } from '../../../vfs/disk/search.ts';
-import type { PupilReport, Report } from '../../../web/class-schemas.ts';
-import { problemsOf } from '../../../web/transfer-outcome.ts';
+import type { PupilReport, Report } from '../page/schemas.ts';
 import { copyEntries, makePath } from './copy-folder.ts';
 import type { TransferOptions } from './hand-out.ts';
 import { givenName, withSuffix } from './handout-name.ts';
 import { HomeWriter, withStaging } from './home-writer.ts';
 import { collectedName, handoutsName, type Lesson } from './lesson.ts';
+import { problemsOf } from './outcome.ts';
 import { failedReport, omissionTexts, pathText } from './report.ts';
 import { type Listing, reasonOf, SourceFolder, totalBytes } from './source-folder.ts';
 

@@ -5,7 +5,7 @@ import { unlessError } from '../../../base/errors.ts';
 import { Heap, type HeapItem } from '../../../base/heap.ts';
 import { lstatAt } from '../../../vfs/disk/descriptors.ts';
 import type { Components } from '../../../vfs/disk/search.ts';
-import type { Handouts } from '../../../web/class-schemas.ts';
+import type { Handouts } from '../page/schemas.ts';
 import { collectedName } from './lesson.ts';
 import { pathText } from './report.ts';
 import { below, maxDepth, namesIn } from './source-folder.ts';

@@ -5,7 +5,7 @@ import type { UserAccount } from '../../../config/users/accounts.ts';
 import { lstatAt } from '../../../vfs/disk/descriptors.ts';
 import { minChargedBytes } from '../../../vfs/disk/owner-usage.ts';
 import type { Components } from '../../../vfs/disk/search.ts';
-import type { PupilReport, Report } from '../../../web/class-schemas.ts';
+import type { PupilReport, Report } from '../page/schemas.ts';
 import { type Copied, copyEntries, makePath } from './copy-folder.ts';
 import { HomeWriter, withStaging } from './home-writer.ts';
 import type { Lesson } from './lesson.ts';

@@ -3,7 +3,7 @@
 import { FarmError, unlessError } from '../../../base/errors.ts';
 import type { UserAccount } from '../../../config/users/accounts.ts';
 import { lstatAt } from '../../../vfs/disk/descriptors.ts';
-import type { Handout, Handouts } from '../../../web/class-schemas.ts';
+import type { Handout, Handouts } from '../page/schemas.ts';
 import { findFolders, subfolders } from './find-folders.ts';
 import { handoutsName, type Lesson } from './lesson.ts';
 import { pathText } from './report.ts';

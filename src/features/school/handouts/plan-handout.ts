@@ -2,7 +2,7 @@
 
 import { FarmError, systemCode } from '../../../base/errors.ts';
 import type { Components } from '../../../vfs/disk/search.ts';
-import type { Preview } from '../../../web/class-schemas.ts';
+import type { Preview } from '../page/schemas.ts';
 import { chooseName } from './handout-name.ts';
 import { handoutsName, type Lesson } from './lesson.ts';
 import { omissionTexts, pathText, pathTexts } from './report.ts';

@@ -1,7 +1,7 @@
 // Builds the parts of the report on handing out or collecting.
 
 import type { Components } from '../../../vfs/disk/search.ts';
-import type { PupilReport } from '../../../web/class-schemas.ts';
+import type { PupilReport } from '../page/schemas.ts';
 import type { Omission } from './source-folder.ts';
 
 /** Per pupil, who can make thousands. */

@@ -12,11 +12,11 @@ import {
   parseQuery,
   postOperation,
 } from '../../../web/api/operation.ts';
-import type { SchoolClassView } from '../../../web/class-schemas.ts';
-import { classesSchema, handoutsSchema, previewSchema, reportSchema } from '../../../web/class-schemas.ts';
 import { attendedClasses, classKey } from '../classes.ts';
 import { sharesHomes } from '../homes.ts';
 import { isResettable, pupilsByClass, teaches } from '../teaching.ts';
+import type { SchoolClassView } from './schemas.ts';
+import { classesSchema, handoutsSchema, previewSchema, reportSchema } from './schemas.ts';
 
 const folderRequest = z.strictObject({ folder: z.string().regex(/^[^\0]{1,4096}$/, 'expected the path of a folder') });
 const hiddenText = "also hand out hidden files and editors' backups";

@@ -21,7 +21,7 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { removeTree } from '../../../../src/base/files/remove-tree.ts';
 import { makeKey } from '../../../../src/config/edit/key-file.ts';
 import { arrangeFolders } from '../../../../src/features/school/folders.ts';
-import { handoutsSchema, reportSchema } from '../../../../src/web/class-schemas.ts';
+import { handoutsSchema, reportSchema } from '../../../../src/features/school/page/schemas.ts';
 import { fillAwkwardly } from '../../../support/awkward-home.ts';
 import { command } from '../../../support/farm-under-test.ts';
 import { makeImage } from '../../../support/made-image.ts';

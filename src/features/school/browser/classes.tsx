@@ -1,13 +1,13 @@
 // The sidebar's section for one class at a time: its handouts and pupils.
 
 import { useState } from 'preact/hooks';
-import type { SchoolClassView } from '../../class-schemas.ts';
-import type { RoomMaps } from '../../schemas.ts';
-import type { Act } from '../actions.ts';
-import { Fold } from '../fold.tsx';
-import { pupilsOf } from '../search.ts';
+import type { Act } from '../../../web/browser/actions.ts';
+import { Fold } from '../../../web/browser/fold.tsx';
+import type { RoomMaps } from '../../../web/schemas.ts';
+import type { SchoolClassView } from '../page/schemas.ts';
 import { Handouts } from './handouts.tsx';
 import { Pupils } from './pupils.tsx';
+import { pupilsOf } from './search.ts';
 
 interface ClassesProps {
   readonly classes: readonly SchoolClassView[];

@@ -1,8 +1,8 @@
 // Shows how handing out or collecting has ended, and what each pupil is missing.
 
-import type { Report, SchoolClassView } from '../../class-schemas.ts';
-import { differentHint, outcomeOf, problemsOf } from '../../transfer-outcome.ts';
-import { personName } from '../format.ts';
+import { personName } from '../../../web/browser/format.ts';
+import { differentHint, outcomeOf, problemsOf } from '../handouts/outcome.ts';
+import type { Report, SchoolClassView } from '../page/schemas.ts';
 import { useReveal } from './use-reveal.ts';
 
 interface TransferResultProps {

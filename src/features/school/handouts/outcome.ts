@@ -1,5 +1,5 @@
 // Judges the report on handing out or collecting. The command line and the browser share it, and so agree.
-import type { PupilReport, Report } from './class-schemas.ts';
+import type { PupilReport, Report } from '../page/schemas.ts';
 
 export const differentHint = 'nothing is replaced, so give your file or folder a new name, and hand it out again';
 

@@ -1,11 +1,11 @@
 // Hands a folder out to a class and collects it.
 
 import { useState } from 'preact/hooks';
-import type { Handouts as Offers, Report, SchoolClassView } from '../../class-schemas.ts';
-import { outcomeOf } from '../../transfer-outcome.ts';
-import type { Act } from '../actions.ts';
-import { callApi } from '../api-client.ts';
-import { useApi } from '../use-api.ts';
+import type { Act } from '../../../web/browser/actions.ts';
+import { callApi } from '../../../web/browser/api-client.ts';
+import { useApi } from '../../../web/browser/use-api.ts';
+import { outcomeOf } from '../handouts/outcome.ts';
+import type { Handouts as Offers, Report, SchoolClassView } from '../page/schemas.ts';
 import { FolderPicker } from './folder-picker.tsx';
 import { HandoutList } from './handout-list.tsx';
 import { HandoutPreview } from './handout-preview.tsx';

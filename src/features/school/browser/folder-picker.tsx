@@ -1,8 +1,8 @@
 // Chooses a folder of the teacher's home. The server does the search, since a home can have thousands.
 
 import { useState } from 'preact/hooks';
-import type { Handouts } from '../../class-schemas.ts';
-import { useApi } from '../use-api.ts';
+import { useApi } from '../../../web/browser/use-api.ts';
+import type { Handouts } from '../page/schemas.ts';
 
 interface FolderPickerProps {
   /** The API path of the class. */

@@ -1,4 +1,4 @@
-// The API's answers about classes and handouts. The school feature gives them, and browser/school/ shows them.
+// The API's answers about classes and handouts. operations.ts gives them, and ../browser/ shows them.
 import * as z from 'zod';
 
 const classSchema = z.object({

@@ -1,10 +1,10 @@
 // Lists pupils with their seats, and resets their passwords.
 import { useState } from 'preact/hooks';
-import type { RoomMaps } from '../../schemas.ts';
-import type { Act } from '../actions.ts';
-import { callApi } from '../api-client.ts';
-import { personName } from '../format.ts';
-import type { Pupil } from '../search.ts';
+import type { Act } from '../../../web/browser/actions.ts';
+import { callApi } from '../../../web/browser/api-client.ts';
+import { personName } from '../../../web/browser/format.ts';
+import type { RoomMaps } from '../../../web/schemas.ts';
+import type { Pupil } from './search.ts';
 
 interface PupilsProps {
   readonly pupils: readonly Pupil[];

@@ -1,10 +1,10 @@
 // Shows the files of the chosen folder, and only then lets the teacher hand them out.
 
 import { useState } from 'preact/hooks';
-import type { Preview } from '../../class-schemas.ts';
-import { ApiError, callApi } from '../api-client.ts';
-import { formatBytes, pluralize } from '../format.ts';
-import { useApi } from '../use-api.ts';
+import { ApiError, callApi } from '../../../web/browser/api-client.ts';
+import { formatBytes, pluralize } from '../../../web/browser/format.ts';
+import { useApi } from '../../../web/browser/use-api.ts';
+import type { Preview } from '../page/schemas.ts';
 import { FileNotes } from './transfer-result.tsx';
 import { useReveal } from './use-reveal.ts';
 

@@ -1,8 +1,8 @@
 // Lists what a class has been given, the newest first, with a button to collect each.
 
 import { useState } from 'preact/hooks';
-import type { Handouts } from '../../class-schemas.ts';
-import { pluralize } from '../format.ts';
+import { pluralize } from '../../../web/browser/format.ts';
+import type { Handouts } from '../page/schemas.ts';
 
 interface HandoutListProps {
   readonly offers: Handouts;

@@ -1,0 +1,53 @@
+// The school's part of the web UI: the classes, and the pupils that a search finds or that sit at a machine.
+import { useMemo, useState } from 'preact/hooks';
+import { pluralize } from '../../../web/browser/format.ts';
+import type { UsePeople } from '../../../web/browser/people.ts';
+import { useApi } from '../../../web/browser/use-api.ts';
+import type { SchoolClassView } from '../page/schemas.ts';
+import { Classes } from './classes.tsx';
+import { Pupils } from './pupils.tsx';
+import { type Pupil, pupilsOf, searchSchool } from './search.ts';
+
+const noClasses: readonly SchoolClassView[] = [];
+
+export const usePupils: UsePeople = (room, session, act) => {
+  const [found, setFound] = useState<readonly Pupil[]>([]);
+  const { answer: classes = noClasses, refusal } = useApi<readonly SchoolClassView[]>(
+    session.user === undefined ? undefined : '/classes',
+  );
+  const pupilsByLogin = useMemo(
+    () => new Map(classes.flatMap(pupilsOf).map((pupil) => [pupil.login, pupil])),
+    [classes],
+  );
+  return {
+    searchHint: classes.length > 0 ? 'PC, name or class' : undefined,
+    find(text) {
+      const { machines, pupils } = searchSchool(text, room, classes);
+      setFound(pupils);
+      return { machines, count: pupils.length > 0 ? pluralize(pupils.length, 'pupil') : undefined };
+    },
+    hasResults: found.length > 0,
+    clearResults: () => setFound([]),
+    results: (close) => (
+      <section aria-label="Pupils found">
+        <h2>
+          {pluralize(found.length, 'pupil')}
+          <button type="button" onClick={close}>
+            Close
+          </button>
+        </h2>
+        <Pupils pupils={found} room={room} act={act} />
+      </section>
+    ),
+    atMachine(name) {
+      const pupils = (room.uses.get(name)?.people ?? []).flatMap((login) => pupilsByLogin.get(login) ?? []);
+      return pupils.length > 0 && <Pupils key={`at ${name}`} pupils={pupils} room={room} act={act} />;
+    },
+    sections: (
+      <>
+        {refusal && <p class="hint">{refusal}</p>}
+        {classes.length > 0 && <Classes classes={classes} room={room} act={act} />}
+      </>
+    ),
+  };
+};
