@@ -13,10 +13,10 @@ import { nodeId } from '../cluster/messages/job-spec.ts';
 import { readFacts } from '../cluster/messages/server/facts.ts';
 import { stages } from '../cluster/messages/server/report.ts';
 
-/** Enough for 65,535 members. */
+/** The largest status, which is enough for 65,535 members. */
 const maxStatusBytes = 32 * 1024 * 1024;
 
-/** Only a hung agent takes this long. */
+/** The wait for the agent's reply. Only a hung agent takes this long. */
 const replyTimeoutMs = 3000;
 
 const readMember = objectParser(() => ({

@@ -1,8 +1,11 @@
 // Buffer pool. Allocating 64 KiB or more is slow because the kernel maps and zeroes the pages.
 
-/** Smaller buffers are cheap to allocate. Pooled sizes are powers of two, plus `headerBytes`. */
+/**
+ * The size from which buffers are pooled. Smaller buffers are cheap to allocate. Pooled sizes are powers of two, plus
+ * `headerBytes`.
+ */
 const minPooledBytes = 16 * 1024;
-/** About what a few busy connections have in flight. */
+/** The most memory that a pool keeps free. About what a few busy connections have in flight. */
 const defaultMaxFreeBytes = 8 * 1024 * 1024;
 /** A WRITE of 1 MiB with its header fits the same buffer as a READ of 1 MiB. */
 const headerBytes = 1024;

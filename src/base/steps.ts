@@ -38,7 +38,7 @@ export function preloading(load: () => Promise<unknown>): Steps<unknown> {
   );
 }
 
-/** Shared by all tasks in one event loop iteration. */
+/** The time that all tasks together get in one turn of the event loop. */
 const timeSliceMs = 4;
 
 /** Run queue. Each function performs one step and returns true if its task leaves the queue. */
@@ -87,7 +87,7 @@ function runSlice(): void {
   if (queue.length > 0) setImmediate(runSlice);
 }
 
-/** Yielding costs more than processing a typical item. */
+/** The items between two yields. Yielding costs more than processing a typical item. */
 const itemsPerStep = 64;
 
 /** Calls `action` for each item, yielding periodically. */

@@ -56,7 +56,7 @@ const usageByDirectory = new Map<string, DirectoryUsage>();
 const blockBytes = 4096;
 /** Limited because the directory is scanned when an upload starts. */
 const maxFiles = 1000;
-/** Below the usual limit of 255, so that tools copying the files can extend the name. */
+/** The longest name of an upload. Below the usual limit of 255, so that tools copying the files can extend the name. */
 const maxNameBytes = 200;
 const partialPrefix = '.upload-';
 

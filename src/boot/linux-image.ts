@@ -20,7 +20,10 @@ export interface LinuxImage {
 }
 
 const linuxHeaderBytes = 0x268;
-/** Linux 2.6.31 (2009) added `pref_address` and `init_size`, which are needed to place an initramfs. */
+/**
+ * The oldest supported boot protocol. Linux 2.6.31 (2009) added `pref_address` and `init_size`, which are needed to
+ * place an initramfs.
+ */
 const minBootProtocol = 0x020a;
 /** Bit 0 of `loadflags`: the protected-mode part is loaded at 1 MiB. */
 const loadedHigh = 1;

@@ -16,7 +16,7 @@ import { hmac, isSameSecret } from '../base/secrets.ts';
 import { type Entry, entryBytes, readEntry, readId, readSafeInteger, writeEntry, writeSafeInteger } from './entry.ts';
 import { agentProtocol } from './protocol.ts';
 
-/** Fits one Ethernet frame with IP, UDP and tunnel headers, so it is never fragmented. */
+/** The largest datagram. It fits one Ethernet frame with IP, UDP and tunnel headers, so it is never fragmented. */
 export const maxGossipBytes = 1400;
 
 /** Long enough for any farm name. */

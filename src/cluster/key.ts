@@ -2,10 +2,10 @@
 import { FarmError } from '../base/errors.ts';
 import { hmac } from '../base/secrets.ts';
 
-/** 32 hex digits are 128 bits, the minimum for HMAC-SHA256. */
+/** The shortest key. 32 hex digits are 128 bits, the minimum for HMAC-SHA256. */
 const minKeyLength = 32;
 
-/** Ample for two keys, one per line. */
+/** The largest key file, which is ample for two keys, one per line. */
 export const maxKeyFileBytes = 4096;
 
 /** The signing key, plus one more accepted during rotation. */

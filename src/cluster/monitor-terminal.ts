@@ -5,7 +5,7 @@ import type { ReadStream, WriteStream } from 'node:tty';
 import { openFullScreen } from '../base/full-screen.ts';
 import { handleMonitorKey, type MonitorNode, type MonitorView, renderMonitor } from './monitor.ts';
 
-/** Matches openMosix and the gossip interval. */
+/** The time between two screens, which matches openMosix and the gossip interval. */
 const refreshMs = 1000;
 
 /** Used without a terminal, as in `mosmon | head`. */

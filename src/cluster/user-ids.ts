@@ -1,7 +1,7 @@
 // Decides which uids are those of people, and which of them farm.yaml may give. The ranges are those of systemd's
 // UIDS-GIDS.md.
 
-/** Lower ids belong to the image's system accounts. */
+/** The lowest id of a user. Lower ids belong to the image's system accounts. */
 export const firstId = 1000;
 /** The highest id of farm.yaml. Some programs take higher ones for negative numbers. */
 export const lastId = 2 ** 31 - 1;

@@ -18,7 +18,7 @@ export interface NodeLogins {
   readonly otherUids?: readonly number[] | undefined;
 }
 
-/** By node name. */
+/** The logins on each node, by its name. */
 export type Logins = ReadonlyMap<string, NodeLogins>;
 
 /** The checks of the identities that nodes claim in NFS calls. */

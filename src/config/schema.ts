@@ -192,7 +192,7 @@ const relayPortSchema = relayPortObjectSchema.transform(({ circuit, remote, rela
   };
 });
 
-/** openMosix ids are 16 bits, 0 means "not a member". */
+/** The highest node id. openMosix ids are 16 bits, 0 means "not a member". */
 export const idMax = 65_535;
 
 export const nodeSchema = z.strictObject({

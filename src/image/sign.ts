@@ -9,7 +9,9 @@ import { withPlainSpacing } from '../base/files/plain-spacing.ts';
 import { readInput } from '../base/files/read-input.ts';
 import { createSecretFile } from '../base/files/replace-file.ts';
 
-/** 128-bit security (NIST SP 800-57); dc verifies it in seconds even on old machines. */
+/**
+ * The size of the key, which gives 128-bit security (NIST SP 800-57). dc verifies it in seconds even on old machines.
+ */
 const modulusBits = 3072;
 
 /** Path of the key's public part in the initramfs. */

@@ -60,7 +60,7 @@ export type LabStatus = z.infer<typeof statusSchema>;
 export type MachineStatus = LabStatus['machines'][number];
 export type Reply = z.infer<typeof replySchema>;
 
-/** This program never sends longer lines. */
+/** The longest request. This program never sends longer lines. */
 export const maxRequestLength = 8192;
 
 /** Throws `FarmError` `lab.control`. */

@@ -7,7 +7,10 @@ const macBytes = 6;
 const headerBytes = 14;
 /** QEMU's NET_BUFSIZE. */
 const maxFrameBytes = 69_632;
-/** Like a real switch, this one drops the frames for a port that does not keep up. */
+/**
+ * The most bytes that wait for one port. Like a real switch, this one drops the frames for a port that does not keep
+ * up.
+ */
 const maxQueuedBytes = 8 << 20;
 /** A table that is full is emptied, and fills again from the next frames. */
 const maxAddresses = 4096;

@@ -10,7 +10,7 @@ const labProcess = z.object({ pid: z.number(), start: z.string(), hasServerVm: z
 
 export type LabProcess = Readonly<z.infer<typeof labProcess>>;
 
-/** Polling is needed because the process is not our child. */
+/** The time between two looks at the process. Polling is needed because the process is not our child. */
 const pollIntervalMs = 20;
 
 /** Records the running process `pid` as the lab of `directory`. */

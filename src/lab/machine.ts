@@ -14,7 +14,7 @@ import type { Qmp } from './qmp.ts';
 import { openQmp } from './qmp.ts';
 import { startTpm } from './tpm.ts';
 
-/** Short, since a diskless machine has nothing to save. */
+/** The wait for QEMU's end. It is short, since a diskless machine has nothing to save. */
 const quitTimeoutMs = 3000;
 
 interface Running {

@@ -28,7 +28,7 @@ export interface QemuPaths {
  */
 export const labCpuModel = 'max,erms=off,fsrm=off,la57=off,mpx=off,smap=off,smep=off,pku=off';
 
-/** Long enough to read why booting failed. */
+/** The pause after a failed boot, which is long enough to read why it failed. */
 const rebootDelayMs = 5000;
 
 /** Escapes commas, which end a value in QEMU's option syntax. */

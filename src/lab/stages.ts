@@ -96,7 +96,7 @@ export interface StageView {
   close(): void;
 }
 
-/** Keeps the elapsed seconds current. */
+/** The time between two redraws, which keeps the elapsed seconds current. */
 const redrawIntervalMs = 1000;
 
 /**

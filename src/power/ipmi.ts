@@ -8,7 +8,7 @@ import { type PowerCommand, type PowerOutcome, type PowerState, stepFor } from '
 import { type Controller, controllerOf } from './controller.ts';
 import { type IpmiPower, privileges } from './setting.ts';
 
-/** ipmitool itself tries 4 times for 1 s on each of about ten messages. */
+/** The wait for ipmitool. ipmitool itself tries 4 times for 1 s on each of about ten messages. */
 const ipmitoolTimeoutMs = 30_000;
 
 const chassisCommands = { on: 'on', off: 'off', shutdown: 'soft', cycle: 'cycle' } as const;

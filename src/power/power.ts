@@ -38,7 +38,7 @@ export interface PowerPace {
   readonly signal?: AbortSignal;
 }
 
-/** Each node needs an ipmitool process. */
+/** The most nodes that are switched at once. Each node needs an ipmitool process. */
 const maxConcurrentNodes = 32;
 
 export function runPowerCommand<Node extends PowerTarget>(

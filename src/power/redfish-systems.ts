@@ -9,7 +9,7 @@ const pageSchema = z.object({
   '@odata.nextLink': linkSchema.nullish(),
 });
 
-/** Guards against endless pagination. */
+/** The most pages of a list that are read, in case it never ends. */
 const maxPages = 100;
 
 /** Returns the link of the system with this Id, or of the only one. Throws `power.redfish`. */

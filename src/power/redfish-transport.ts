@@ -17,7 +17,7 @@ import {
 import type { RedfishResponse, RedfishTransport } from './redfish-response.ts';
 import type { RedfishPower } from './setting.ts';
 
-/** Some controllers take seconds to return a system. */
+/** The wait for a reply. Some controllers take seconds to return a system. */
 const requestTimeoutMs = 30_000;
 
 /** A ComputerSystem resource is tens of KB. */

@@ -3,7 +3,10 @@
 import { setTimeout as delay } from 'node:timers/promises';
 
 const defaultIntervalMs = 1000;
-/** So many machines are on many circuits. The web UI and Slurm also wait only some minutes for them. */
+/**
+ * The longest time over which the starts are spread. So many machines are on many circuits. The web UI and Slurm also
+ * wait only some minutes for them.
+ */
 const maxTotalMs = 120_000;
 
 export function staggerIntervalMs(machines: number): number {

@@ -5,7 +5,7 @@ import { openUdp } from '../base/network/datagrams.ts';
 /** Discard port (RFC 863): NICs match the pattern anywhere in a frame, and no reply is wanted. */
 const wakePort = 9;
 
-/** Packets are unacknowledged and may be lost. */
+/** The number of packets for a machine. Packets are unacknowledged and may be lost. */
 const repeats = 3;
 
 /** Six 0xff bytes, then the MAC address 16 times. */

@@ -25,7 +25,10 @@ export const optionsEvent = 'dhcp.options';
 /** Per machine: about three boots, and the requests of a ROM, its loaders and the initramfs. */
 export const maxEvents = 60;
 const maxOptionEvents = 6;
-/** Machines that are no node have a limit of their own, so that forged MAC addresses displace no node. */
+/**
+ * The most nodes whose events are kept. Machines that are no node have a limit of their own, so that forged MAC
+ * addresses displace no node.
+ */
 const maxNodes = 500;
 export const maxStrangers = 100;
 /** Events that wait for a slow disk. Beyond this, the journal is rewritten from memory instead. */

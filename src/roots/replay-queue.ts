@@ -6,7 +6,7 @@ import { type DiskWait, runCooperatively, type Steps } from '../base/steps.ts';
 const smallestLineBytes = 128 * 1024;
 const lineGrowthFactor = 8;
 
-/** With two, one has the CPU while the other waits for the disk. */
+/** The replays that run at once in a line. With two, one has the CPU while the other waits for the disk. */
 const placesPerLine = 2;
 
 /** A replay that has waited this long for one job of the disk gives up its place, and goes on beside the others. */

@@ -35,7 +35,7 @@ export interface Changes {
   readonly others: readonly string[];
 }
 
-/** Larger files belong in an image. */
+/** The largest file that is taken. Larger files belong in an image. */
 const maxFileBytes = 64 * 1024 ** 2;
 
 /**

@@ -8,7 +8,7 @@ import { isWithin } from '../base/files/paths.ts';
 import type { DiskActivity, ServedDisk } from '../config/disks/activity.ts';
 import type { Bottleneck } from '../config/disks/bottleneck.ts';
 
-/** With the wait for a reload, this stays below the timeout of commands. */
+/** The wait for an NFS process's report. With the wait for a reload, this stays below the timeout of commands. */
 const replyTimeoutMs = 1500;
 
 /** The reports of one NFS process, and the counters of those that it has replaced. */

@@ -7,7 +7,7 @@ import type { Service } from '../base/service.ts';
 import { missingDisks, servedParts } from '../config/disks/missing.ts';
 import type { LiveFarm } from '../overlays/live.ts';
 
-/** Applies only while a disk is missing. */
+/** The time between two looks while a disk is missing. */
 const pollIntervalMs = 2000;
 
 export function watchDisks(live: LiveFarm, log: Log): Service {

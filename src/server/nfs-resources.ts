@@ -3,9 +3,12 @@ import { BufferPool } from '../base/buffer-pool.ts';
 import { smallProcess } from '../host/workers/small-heap.ts';
 
 const mebibyte = 1024 * 1024;
-/** With less, calls that wait for a disk would outlive it, and cause full collections. */
+/**
+ * The size of V8's young generation. With less, calls that wait for a disk would outlive it, and cause full
+ * collections.
+ */
 const youngGenerationMiB = 4;
-/** Thirty nodes that copy large files have about this much in flight. */
+/** The most memory in free buffers. Thirty nodes that copy large files have about this much in flight. */
 const maxFreeBufferBytes = 96 * mebibyte;
 const trimIntervalMs = 3000;
 

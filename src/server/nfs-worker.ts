@@ -26,9 +26,9 @@ import type {
 } from './nfs-messages.ts';
 import { nfsProcessOptions } from './nfs-resources.ts';
 
-/** Keeps a crash loop from saturating a core. */
+/** The pause before a restart, which keeps a crash loop from saturating a core. */
 const restartDelayMs = 500;
-/** Shutdown only closes trees; nothing is copied. */
+/** The wait for the process's end. Shutdown only closes trees; nothing is copied. */
 const shutdownTimeoutMs = 10_000;
 /** Connections are queued while the process starts: enough for 2,000 nodes with a root and shared paths. */
 const maxQueuedConnections = 8192;

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { unlessError } from '../base/errors.ts';
 
-/** Boot ROMs retry for half a minute (PXE 2.1). */
+/** The time between two looks at the NICs. Boot ROMs retry for half a minute (PXE 2.1). */
 const pollIntervalMs = 2000;
 
 export interface NicWatch {

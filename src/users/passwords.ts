@@ -1,12 +1,12 @@
 // Generates passwords, and decides which passwords and hashes nodes can use.
 import { randomInt } from 'node:crypto';
 
-/** libxcrypt rejects 512 bytes, and PAM truncates beyond that. */
+/** The longest password. libxcrypt rejects 512 bytes, and PAM truncates beyond that. */
 const maxPasswordBytes = 256;
 
 /** Omits lookalikes (l, 1, i, o, 0), and y and z, which keyboard layouts swap. */
 const readable = 'abcdefghjkmnpqrstuvwx23456789';
-/** 58 bits of entropy. */
+/** The length of a generated password, which has 58 bits of entropy. */
 const generatedLength = 12;
 
 export function makePassword(): string {

@@ -5,9 +5,12 @@ import { readFullyAsync, withOpenFile } from '../base/disk/async-fs.ts';
 import type { DiskQueue } from '../base/disk/disk-queue.ts';
 import { CallLoads } from '../base/disk/waiting-call.ts';
 
-/** Most files of a boot are smaller. For larger ones, a system call matters little beside sending the data. */
+/**
+ * The largest file that is cached. Most files of a boot are smaller. For larger ones, a system call matters little
+ * beside sending the data.
+ */
 const maxFileBytes = 64 * 1024;
-/** Enough for the small boot files of two images. */
+/** The size of the cache, which holds the small boot files of two images. */
 const maxCacheBytes = 6 * 1024 * 1024;
 /** Trailing zeros that serve as XDR padding. */
 const paddingBytes = 3;

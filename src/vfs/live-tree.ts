@@ -56,7 +56,7 @@ const maxWriteBytes = 4 * 1024 * 1024;
 /** A file whose snapshot was evicted counts as changed, which is always safe. */
 const maxSnapshots = 4096;
 
-/** Enough for 65,535 nodes with twenty files each. */
+/** The most objects, which is enough for 65,535 nodes with twenty files each. */
 const maxObjects = 2 ** 21;
 
 interface LiveInode {

@@ -6,7 +6,7 @@ import { unlessGone } from '../base/errors.ts';
 import { onDisk, type Steps } from '../base/steps.ts';
 import type { Content } from './base.ts';
 
-/** Far above any list of accounts or of a package's files. */
+/** The largest text that is read, which is far above any list of accounts or of a package's files. */
 const maxTextBytes = 16 * 1024 ** 2;
 
 /** Reads a list as a byte string. What is missing, too large or no regular file counts as empty. */

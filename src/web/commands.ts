@@ -8,7 +8,7 @@ import { nodeProgram } from '../host/node-program.ts';
 const maxConcurrent = 4;
 /** This is more than all teachers of a school send when a lesson begins. */
 const maxPending = 256;
-/** Long enough to power a whole rack on or off. */
+/** The wait for a command, which is long enough to power a whole rack on or off. */
 const commandTimeoutMs = 300_000;
 const maxOutputBytes = 2 * 1024 * 1024;
 const exitError = 2;

@@ -7,7 +7,9 @@ import { isPasswordOf } from '../base/crypt/crypt.ts';
 import { FarmError } from '../base/errors.ts';
 import { type RunOptions, run } from '../base/processes.ts';
 
-/** PAM delays each failure by two seconds, so this also limits guessing. */
+/**
+ * The most passwords that are checked at once. PAM delays each failure by two seconds, so this also limits guessing.
+ */
 const maxConcurrentChecks = 4;
 /** pam_unix(8)'s average delay. */
 const failDelayMs = 2000;

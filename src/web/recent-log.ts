@@ -2,7 +2,7 @@
 import { type Fields, type Level, type Log, prettyLine } from '../base/log.ts';
 import { macsOf, type Node } from '../config/farm.ts';
 
-/** About twenty per boot for 500 machines. */
+/** The most entries that are kept: about twenty per boot for 500 machines. */
 const maxEntries = 10_000;
 const maxShownLines = 200;
 

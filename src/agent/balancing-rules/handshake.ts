@@ -88,7 +88,7 @@ export interface HandshakeStep {
 const offerTimeoutMs = 10_000;
 /** A grant expires if its transfer has not started: three times the link's connect timeout. */
 const grantTimeoutMs = 30_000;
-/** Long enough for gossip to bring the refusing node's current load. */
+/** The pause after a refusal, in which gossip brings the refusing node's current load. */
 const refusalBackoffMs = 3000;
 
 export function initialHandshakeState(self: number, incarnation: number): HandshakeState {

@@ -23,7 +23,7 @@ export const refusalReasons = ['blocked', 'pair', 'full', 'memory', 'owner', 'lo
  */
 export type RefusalReason = (typeof refusalReasons)[number];
 
-/** Each arriving job consumes bandwidth and free memory. */
+/** The most jobs that arrive at once. Each arriving job consumes bandwidth and free memory. */
 const maxArriving = 4;
 
 /**

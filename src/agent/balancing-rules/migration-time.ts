@@ -36,7 +36,10 @@ export function updateRates(
   return { bandwidth: mean(bandwidth, (1000 * bytes) / Math.max(1, total / 2, total - overhead)), overhead };
 }
 
-/** Without decay, a node that once saw slow migrations would never migrate, and so never measure, again. */
+/**
+ * The half-life of the measured overhead. Without decay, a node that once saw slow migrations would never migrate, and
+ * so never measure, again.
+ */
 const overheadHalfLifeMs = 120_000;
 
 /**

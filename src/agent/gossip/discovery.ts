@@ -10,7 +10,7 @@ export const helloIntervalMs = 5000;
 const maxMissedHellos = 6;
 /** Limits traffic when many nodes join at once. */
 const maxRepliesPerInterval = 64;
-/** Each peer becomes a map entry. */
+/** The most discovered peers. Each peer becomes a map entry. */
 const maxPeers = 4096;
 
 export interface Peer {

@@ -17,7 +17,10 @@ const maxGateways = 2;
 /** Limited by the gossip field. openMosix has no limit. */
 const maxSpeed = 10_000_000;
 
-/** Without caching, `ls -lR` on 2,000 nodes would build the list 100,000 times. */
+/**
+ * The time for which the list of nodes is cached. Without caching, `ls -lR` on 2,000 nodes would build the list 100,000
+ * times.
+ */
 const nodeCacheMs = 100;
 
 const flags: readonly (keyof AdminFlags)[] = ['stay', 'lstay', 'block', 'quiet', 'nomfs'];

@@ -40,7 +40,7 @@ export type HpcNode = ReturnType<typeof readNode>;
 export const readSelf = objectParser(() => ({ ...nodeFields, gateways: integer, abroad: integer }));
 export type SelfNode = ReturnType<typeof readSelf>;
 
-/** Per list in a job's entry. */
+/** The most messages in each list of a job's entry. */
 const maxMessages = 10_000;
 /** A message may contain several paths. */
 const message = textUpTo(65_536);

@@ -56,7 +56,7 @@ export type MigrationBlocker = ReturnType<typeof readBlocker>;
 
 /** The only blocker that still allows checkpoints. */
 export const lockBlockerCode = 'lock';
-/** Keeps a report within a 1 MiB frame. */
+/** The most jobs in a report, which keeps it within a frame of 1 MiB. */
 export const maxJobsPerReport = 200;
 /** Per job; also limits `holds`. */
 export const maxBlockers = 20;

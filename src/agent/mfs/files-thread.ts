@@ -9,7 +9,7 @@ import { type LocalFiles, openLocalFiles } from './local-files.ts';
 
 /** A worker that exceeds this is restarted. Object numbers are stored off-heap (vfs/disk/object-table.ts). */
 const maxHeapMiB = 96;
-/** Keeps a crash loop from consuming the CPU. */
+/** The pause before a restart, which keeps a crash loop from consuming the CPU. */
 const restartDelayMs = 1000;
 /** The worker runs on demand, since most nodes' files are never accessed. */
 const idleTimeoutMs = 300_000;

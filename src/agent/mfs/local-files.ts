@@ -29,7 +29,7 @@ export interface LocalFiles {
   close(): Promise<void>;
 }
 
-/** Shared by all nodes; about 700 bytes each. */
+/** The most cached replies for all nodes together, at about 700 bytes each. */
 const maxCachedReplies = 4096;
 
 /**

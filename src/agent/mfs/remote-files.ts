@@ -8,7 +8,7 @@ import { lastFragment, RecordReader } from '../../protocols/rpc/record.ts';
 /** Fits a WRITE, a READ reply or the largest listing, with headers. */
 const maxRecordBytes = 1024 * 1024 + 4096 + 4;
 
-/** Per stream. Each call may hold two copies of a full record in memory. */
+/** The most calls in flight on a stream. Each may hold two copies of a full record in memory. */
 const maxInFlight = 8;
 
 const reconnectDelayMs = 200;

@@ -11,7 +11,7 @@ import { borrowCall, nbdPort } from '../../cluster/messages/swap.ts';
 import type { Situation } from './rules.ts';
 
 const offers = '/run/lent';
-/** Must be below the agent's TimeoutStopSec. */
+/** The wait for a recall, which must be below the agent's TimeoutStopSec. */
 const recallTimeoutMs = 90_000;
 const recallPollMs = 500;
 

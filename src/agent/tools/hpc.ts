@@ -125,7 +125,7 @@ function readLines<Item>(text: string, read: (value: unknown) => Item): readonly
   return text === '' ? [] : text.split('\n').map((line) => readJson(line, read));
 }
 
-/** Reads can be torn, because the NFS client fetches size and contents separately. */
+/** The most attempts at a read. Reads can be torn, because the NFS client fetches size and contents separately. */
 const maxReadAttempts = 5;
 
 function readAndParse<Value>(hpc: Hpc, path: string, parse: (text: string) => Value): Value {

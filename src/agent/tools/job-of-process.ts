@@ -7,7 +7,7 @@ import { homeJobs } from './hpc.ts';
 import type { ToolEnvironment } from './tool.ts';
 
 const pollIntervalMs = 200;
-/** Users type `migrate $!` right after mosrun, before the job exists. */
+/** The wait for a job to appear. Users type `migrate $!` right after mosrun, before the job exists. */
 const startTimeoutMs = 10_000;
 
 export interface JobCgroup {

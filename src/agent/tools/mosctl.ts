@@ -17,7 +17,7 @@ mosctl getyard|setyard YARD|gettune|getdecay|setdecay INTERVAL [SLOW FAST]`;
 /** Decay step of a job's statistics. */
 const decayIntervalSeconds = 1;
 
-/** For `expel` and `bring`. */
+/** The time between two looks while `expel` and `bring` wait. */
 const pollIntervalMs = 1000;
 
 type Command = (operands: readonly string[], env: ToolEnvironment) => number | Promise<number>;

@@ -28,7 +28,7 @@ export function failureKindOf(error: unknown): FailureKind | undefined {
   return kindByCode[systemCode(error) ?? ''] ?? failureKindOf(error.cause);
 }
 
-/** Not defined by Node.js. */
+/** The flag of open(2) for a file without a name, which Node.js does not define. */
 export const O_TMPFILE = 0o20000000 | constants.O_DIRECTORY;
 
 /**

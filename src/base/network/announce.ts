@@ -4,7 +4,7 @@ import type { FarmError } from '../errors.ts';
 import { arpAnnouncement } from './arp.ts';
 import { openFrameSocket } from './ethernet-frames.ts';
 
-/** More than one, in case a frame is lost. */
+/** The number of announcements: more than one, in case a frame is lost. */
 export const announcementCount = 3;
 const intervalMs = 1000;
 

@@ -7,7 +7,7 @@ import { systemCode } from '../errors.ts';
 /** `unknown`: this machine could not ask, for example for lack of file descriptors. */
 export type Reachability = 'answered' | 'silent' | 'unknown';
 
-/** Linux repeats a SYN at least twice in this time. */
+/** The wait for a connection. Linux repeats a SYN at least twice in this time. */
 const connectTimeoutMs = 4000;
 
 /** Never rejects. */

@@ -14,7 +14,7 @@ export type YamlFile<Data> =
   | { readonly kind: 'syntax'; readonly message: string }
   | { readonly kind: 'invalid'; readonly message: string; readonly withoutPositions: string };
 
-/** About one screenful. */
+/** The most errors that a message lists, which fill about one screen. */
 const maxReportedErrors = 40;
 
 /**

@@ -6,7 +6,7 @@ const turnBytes = 1_048_576;
 /** Limit for all downloads together. All full sockets may drain in one loop iteration: 5 ms of copying. */
 const maxInFlightBytes = 33_554_432;
 
-/** Larger writes would save no CPU time; smaller ones would cost more. */
+/** The most bytes in one write. Larger writes would save no CPU time; smaller ones would cost more. */
 const maxWriteBytes = 1_048_576;
 const minWriteBytes = 65_536;
 

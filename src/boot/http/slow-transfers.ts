@@ -1,9 +1,9 @@
 // Detects stalled downloads and uploads from their progress between two checks.
 
-/** Long enough for a boot ROM that pauses to decompress. */
+/** The time between two checks of progress, which is long enough for a boot ROM that pauses to decompress. */
 export const progressCheckIntervalMs = 120_000;
 
-/** Downloads advance in whole chunks, from 64 KiB under load up to 1 MiB. */
+/** The least progress between two checks. Downloads advance in whole chunks, from 64 KiB under load up to 1 MiB. */
 export const minBytesPerCheck = 65_536;
 
 export interface TransferProgress {

@@ -23,7 +23,7 @@ interface CpOptions extends SshCommonOptions {
   readonly recursive?: boolean;
 }
 
-/** For an unwritable directory, scp prints one line per file. */
+/** The most lines of output that are kept for a node. For an unwritable directory, scp prints one line per file. */
 const maxLinesPerNode = 100;
 
 export function cpCommand(): Command {

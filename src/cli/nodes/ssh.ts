@@ -20,7 +20,7 @@ interface SshOptions extends SshCommonOptions {
   readonly fold?: boolean;
 }
 
-/** Per node, with --fold and --json. Further output is dropped. */
+/** The most output that is kept for a node, with --fold and --json. Further output is dropped. */
 const maxBufferedChars = 4 << 20;
 
 export function sshCommand(): Command {

@@ -6,7 +6,7 @@ import { printableLines } from '../../base/printable.ts';
 import type { FarmStatus } from '../../nodes/machines/status.ts';
 import { changeText, statusChanges } from '../../nodes/machines/status-changes.ts';
 
-/** Nodes report every five seconds, but boot stages change faster. */
+/** The time between two updates. Nodes report every five seconds, but boot stages change faster. */
 const pollIntervalMs = 1000;
 
 export interface StatusWatch {

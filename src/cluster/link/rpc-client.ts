@@ -5,9 +5,9 @@ import { readReplyFrame } from '../messages/envelope.ts';
 import { encodeFrame, frameReader } from './frames.ts';
 
 export const pingCallName = 'link.here';
-/** Long, because many nodes may read multi-gigabyte checkpoints from one disk at once. */
+/** The wait for a reply. It is long, because many nodes may read multi-gigabyte checkpoints from one disk at once. */
 const replyTimeoutMs = 3600_000;
-/** Applies while replies are outstanding. */
+/** The time between two pings while replies are outstanding. */
 const pingIntervalMs = 30_000;
 /**
  * After this much silence, ping before sending a request: the outcome of a request to a dead node would be ambiguous.

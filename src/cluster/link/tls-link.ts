@@ -33,7 +33,7 @@ import { isChachaFaster, tlsSuites } from './suites.ts';
 
 /** The port of openMosix' migration daemon. */
 export const defaultLinkPort = 4660;
-/** Applies to the handshake and again to the first frame. Old machines take a second under load. */
+/** The wait for the handshake, and again for the first frame. Old machines take a second under load. */
 const defaultTimeoutMs = 10_000;
 /** Enough for hundreds of guests with two streams each, while a flood cannot exhaust the descriptors. */
 const defaultMaxConnections = 1024;

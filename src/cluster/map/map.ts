@@ -15,7 +15,7 @@ import {
 /** Places where openMosix looked for its map, newest name first; the first file that exists is the map. */
 export const mapPaths: readonly string[] = ['/etc/openmosix.map', '/etc/mosix.map', '/etc/hpc.map'];
 
-/** Enough for 65,535 lines with host names of ordinary length. */
+/** The largest map, which holds 65,535 lines with host names of ordinary length. */
 export const maxMapBytes = 4 * 1024 * 1024;
 
 /** Limits error output for a file in the wrong format. */

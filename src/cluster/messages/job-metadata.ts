@@ -33,7 +33,7 @@ export type JobOptions = ReturnType<typeof readJobOptions>;
 
 export const defaultJobOptions: JobOptions = { locked: false };
 
-/** Covers five minutes of migrations every few seconds; older ones are irrelevant. */
+/** The most nodes in a job's history, which covers five minutes of migrations every few seconds. */
 export const maxNodeHistory = 128;
 
 const version = textUpTo(200);

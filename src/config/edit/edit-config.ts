@@ -9,7 +9,7 @@ import type { Farm } from '../farm.ts';
 import { underLock } from './config-lock.ts';
 import { editedFarms, editor } from './own-edits.ts';
 
-/** Bounds retries after concurrent manual saves. */
+/** The most attempts at an edit while somebody saves the file by hand. */
 const maxAttempts = 5;
 
 export interface EditedConfig {

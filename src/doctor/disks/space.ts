@@ -21,7 +21,7 @@ export interface FarmDisk {
   readonly isReadOnly: boolean;
 }
 
-/** Fits two image versions with packed roots, as needed during a rebuild. */
+/** The recommended free space, which fits two image versions with packed roots, as a rebuild needs. */
 const recommendedFreeBytes = 4 * 1024 ** 3;
 const lowFreeBytes = 512 * 1024 ** 2;
 /** A file system may refuse writes while it still counts a few free blocks. */

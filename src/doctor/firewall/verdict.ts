@@ -20,7 +20,7 @@ export interface Block {
   readonly path: readonly string[];
 }
 
-/** NFT_JUMP_STACK_SIZE. */
+/** The deepest nesting of chains: NFT_JUMP_STACK_SIZE. */
 const maxDepth = 16;
 
 /** A selector that is part of a concatenation (`ip saddr . tcp dport`), a mask or a comparison is unknown. */

@@ -19,7 +19,9 @@ export interface ProbeOptions extends SurveyOptions {
 }
 
 const pollIntervalMs = 50;
-/** ISC's server drops a machine's further requests while it pings for the first. */
+/**
+ * The time before a request is repeated. ISC's server drops a machine's further requests while it pings for the first.
+ */
 const retransmitMs = 1500;
 /** Keeps a burst under the 15 requests per second above which many switches shut a port. */
 const maxFurtherNodes = 4;

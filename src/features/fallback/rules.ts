@@ -117,7 +117,7 @@ export function judgeCall(
   return { trial: { ...trial, isOver: true }, failure: trial.isExcused ? undefined : how };
 }
 
-/** Keeps a failure within a few lines of `farm status`. */
+/** The most units that a failure names, so that it takes only a few lines of `farm status`. */
 const maxUnitsShown = 3;
 
 function describeLateness(report: AgentReport | undefined, deadlineSeconds: number): string {

@@ -23,7 +23,7 @@ const group = 'farm';
 const drbdClone = 'farm-drbd-clone';
 const pingAttribute = 'farm-ping';
 
-/** Keeps the farm where it is when the other server returns. */
+/** The score that keeps the farm where it is when the other server returns. */
 const stickiness = 100;
 /** Outweighs stickiness, but not the 9,990 points that DRBD takes from a disk that is behind. */
 const pingScore = 5000;

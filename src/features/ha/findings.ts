@@ -2,7 +2,10 @@
 import type { Finding } from '../../doctor/finding.ts';
 import type { HaFacts, Output, PeerFacts } from './facts.ts';
 
-/** Files carry the server's time, and WireGuard refuses a handshake that is older than the last one. */
+/**
+ * The largest accepted difference between the servers' clocks. Files carry the server's time, and WireGuard refuses a
+ * handshake that is older than the last one.
+ */
 const maxSkewMs = 1000;
 
 export function haFindings({ status, cib, quorum, drbd, peer, elsewhere }: HaFacts): readonly Finding[] {

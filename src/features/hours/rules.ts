@@ -4,7 +4,7 @@ import type { NodeStatus } from '../../nodes/machines/status-response.ts';
 import { usesOf } from '../../nodes/machines/use.ts';
 
 const maxWakeAttempts = 3;
-/** Long enough for most firmware to reach the network. */
+/** The wait before a node is woken again, in which most firmware reaches the network. */
 const wakeRetryMs = 3 * 60_000;
 /** A node is not switched off this shortly before an opening. It might still be shutting down when it is woken. */
 export const openingSoonMs = 15 * 60_000;

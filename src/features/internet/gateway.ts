@@ -10,7 +10,10 @@ import { Nat } from './nat.ts';
 import { Resolver, resolverAddresses } from './resolver.ts';
 import { tableName } from './ruleset.ts';
 
-/** Default routes come and go, and reloading a firewall flushes all tables. Each check runs nft once. */
+/**
+ * The time between two checks. Default routes come and go, and reloading a firewall flushes all tables. Each check runs
+ * nft once.
+ */
 const checkIntervalMs = 5000;
 
 export class Gateway implements Service {

@@ -33,7 +33,7 @@ export async function startDaemons(addresses: readonly string[]): Promise<{ read
 }
 
 const startReport = /\bVersion \S+ starting/;
-/** Less than systemd's 90 s, so that the journal has the reason. */
+/** The wait for the daemons' start. It is less than systemd's 90 s, so that the journal has the reason. */
 const startTimeoutMs = 60_000;
 const hint = 'see journalctl -u farm-nfsd';
 

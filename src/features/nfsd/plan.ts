@@ -20,7 +20,7 @@ import {
 import { stateDirectory } from '../../config/directory.ts';
 import { sharedPathProblem } from '../../config/shared.ts';
 
-/** Must match templates/root/etc/fstab. */
+/** The port of the kernel's NFS server, which must match templates/root/etc/fstab. */
 export const nfsdPort = 2050;
 
 const address = textMatching(/^\d{1,3}(\.\d{1,3}){3}$/);

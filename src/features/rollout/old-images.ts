@@ -8,7 +8,7 @@ import { weeklyImages } from './settings.ts';
 
 const dayMs = 86_400_000;
 
-/** Debian collects its updates in a point release about every two months. */
+/** The age from which an image counts as old. Debian collects its updates in a point release about every two months. */
 const oldDays = 60;
 
 /**

@@ -67,7 +67,7 @@ export function classNamed({ classes }: Pick<Farm, 'classes'>, wanted: string): 
   throw new FarmError('users.no-class', message, 'farm user classes shows all; nothing was changed');
 }
 
-/** In an AUTH_SYS credential (RFC 5531, appendix A). The user's own group is one of them. */
+/** The most groups in an AUTH_SYS credential (RFC 5531, appendix A). The user's own group is one of them. */
 const maxNfsGroups = 16;
 
 export function groupLimitNotes(users: readonly UserAccount[]): readonly string[] {

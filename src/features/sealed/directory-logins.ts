@@ -46,7 +46,10 @@ export class DirectoryLogins {
   private readonly guesses: GuessLimit;
   /** A queue for each node and origin, so that a check which waits for the directory delays no other. */
   private readonly queues = new Map<string, CheckQueue>();
-  /** By node and uid. The directory wants the old password with the new one, which a node sends later. */
+  /**
+   * The proofs of old passwords, by node and uid. The directory wants the old password with the new one, which a node
+   * sends later.
+   */
   private readonly tickets = new Map<string, Proof & { readonly ticket: string }>();
   /** The start of the last SSSD that knew each uid. Only that SSSD can tell a deleted user from an outage. */
   private readonly knownSince = new Map<number, number | undefined>();

@@ -10,7 +10,10 @@ import type { TunnelPeer, WireGuardInterface } from './wireguard.ts';
 
 const pollIntervalMs = 2000;
 
-/** Nodes send a keepalive every two seconds. Raising this delays the quick reboot of a node without a TPM. */
+/**
+ * The silence after which a tunnel counts as dead. Nodes send a keepalive every two seconds. Raising this delays the
+ * quick reboot of a node without a TPM.
+ */
 const deadAfterMs = 8000;
 
 /**

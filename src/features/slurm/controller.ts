@@ -45,7 +45,7 @@ export interface ControllerOptions {
 const pollIntervalMs = 2000;
 /** Delay after slurmctld exits; skipped if the configuration changes. */
 const restartDelayMs = 15_000;
-/** When stopping, slurmctld waits ten seconds for unresponsive nodes. */
+/** The wait for slurmctld's end. When stopping, slurmctld waits ten seconds for unresponsive nodes. */
 const shutdownTimeoutMs = 20_000;
 
 /**

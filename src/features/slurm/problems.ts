@@ -8,7 +8,7 @@ import { readJson } from '../../base/json/read.ts';
 import { anyList, anyText, listOf, nonNegative, objectParser, optional, text } from '../../base/json/schemas.ts';
 import type { Log } from '../../base/log.ts';
 
-/** Keeps forged messages from exhausting memory. */
+/** The most refusals that are remembered, so that forged messages cannot exhaust the memory. */
 const maxRefusals = 1000;
 
 const readFailure = objectParser(() => ({ step: text, error: anyText, hint: optional(text) }));

@@ -4,7 +4,7 @@ import { ProgramError, run } from '../../base/processes.ts';
 import type { SlurmNode, StateChange } from './node-states.ts';
 import { batchPaths } from './paths.ts';
 
-/** Longer than Slurm's own timeouts. */
+/** The wait for a command of Slurm, which is longer than its own timeouts. */
 const commandTimeoutMs = 120_000;
 
 /** Runs one of Slurm's commands, and returns its lines. Throws `program.failed`, `program.missing`. */

@@ -21,7 +21,7 @@ import { carrierOf, onOwnNics } from './addresses.ts';
 import { detachStandby, standbyFile, supersededFile, termFile } from './records.ts';
 import { type Copy, StandbyStore } from './store.ts';
 
-/** Each takes half a second. */
+/** The number of probes, each of which takes half a second. */
 const probeCount = 4;
 
 /**

@@ -8,7 +8,10 @@ export const commonInitramfsFile = 'initramfs.common';
 /** Has a line `PATTERN MODULE` for each PCI alias of the drivers that are left out. */
 const omittedDriversList = 'etc/farm/omitted-drivers';
 
-/** bnx2, the onboard NIC of many old servers, stays below this. The omitted modules are larger than all that stays. */
+/**
+ * The most firmware that a driver in the common initramfs may have. bnx2, the onboard NIC of many old servers, stays
+ * below this. The omitted modules are larger than all that stays.
+ */
 const maxFirmwareBytes = 256 << 10;
 
 /**

@@ -35,7 +35,7 @@ export interface StreamedMember extends TarMember {
   readonly at: number | undefined;
 }
 
-/** Per member. Linux allows 64 KiB per attribute, and files have few. */
+/** The most bytes of extended headers for one member. Linux allows 64 KiB per attribute, and files have few. */
 const maxExtendedHeaderBytes = 1 << 20;
 
 const kinds: ReadonlyMap<string, TarEntry['kind']> = new Map([

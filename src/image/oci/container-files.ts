@@ -25,9 +25,9 @@ export function filesOfDirectory(directory: string): ContainerFiles {
   };
 }
 
-/** Real archives have a few hundred at most. */
+/** The most members of an archive. Real archives have a few hundred at most. */
 const maxMembers = 100_000;
-/** Old versions of `docker save` use symlinks for duplicate layers. */
+/** The most links that are followed. Old versions of `docker save` use symlinks for duplicate layers. */
 const maxLinkHops = 8;
 
 /** Indexes an uncompressed archive in one pass. Throws `FarmError` `image.source`. */

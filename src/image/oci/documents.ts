@@ -6,7 +6,7 @@ import { digestPattern } from './digest.ts';
 /** The distribution spec lets registries reject larger manifests, and configurations are no larger. */
 export const maxDocumentBytes = 4 << 20;
 
-/** Docker allows 127. */
+/** The most layers of an image. Docker allows 127. */
 const maxLayers = 1024;
 const maxManifests = 4096;
 /** Compressed size; far more than a netbooted machine can use. */

@@ -24,7 +24,7 @@ export interface RegistryRequest {
 }
 
 const idleTimeoutMs = 60_000;
-/** Registries redirect to their storage, which may redirect again. */
+/** The most redirects that are followed. Registries redirect to their storage, which may redirect again. */
 const maxRedirects = 5;
 
 /** A retryable failure: a dropped connection or an overloaded server. */

@@ -11,7 +11,7 @@ export interface RetryOptions {
 /** Attempts without progress; about 30 s of delay in total. */
 const maxAttempts = 6;
 const initialDelayMs = 1000;
-/** Also caps Retry-After. */
+/** The longest delay, also if Retry-After asks for more. */
 const maxDelayMs = 60_000;
 
 /** Retries with exponential backoff. The count resets whenever `progress` increases. */

@@ -23,7 +23,7 @@ export interface Include {
 /** Calls `read` for each included file. Unreadable files are only noted: they may hold just keys or options. */
 export type ReadIncluded = (list: MachineList, include: Include, read: (text: string, source: string) => void) => void;
 
-/** Guards against exponential include expansion. */
+/** The most included files, whose number could otherwise grow exponentially. */
 const maxFiles = 100_000;
 
 /** Skips includes, since a list on stdin may come from another machine. */

@@ -22,7 +22,7 @@ import type { Node } from '../../config/farm.ts';
 import { trustOf } from '../../config/trust.ts';
 import { keyOfNode } from '../../overlays/values.ts';
 
-/** Includes the handshake, which takes a second on old machines under load. */
+/** The wait for a connection with its handshake, which takes a second on old machines under load. */
 const connectTimeoutMs = 10_000;
 
 /** `farm.key`: state/key. Returns the agent's reply. Throws the agent's error, or `FarmError` `link.down`, `link.cut`. */

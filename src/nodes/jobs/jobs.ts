@@ -34,7 +34,7 @@ export const jobsPath = '/jobs';
 
 const maxConcurrentQueries = 32;
 export const listTimeoutMs = 10_000;
-/** Allows for large checkpoints and restores on old machines. */
+/** The wait for an action on a job, which allows for large checkpoints and restores on old machines. */
 export const actionTimeoutMs = 180_000;
 /** For a job that is not running, these remove its checkpoints. */
 const terminatingSignals: ReadonlySet<string> = new Set(['SIGTERM', 'SIGKILL']);

@@ -46,7 +46,7 @@ const entrySchema = z.union([
 ]);
 type Entry = z.infer<typeof entrySchema>;
 
-/** About one day of a thousand machines. */
+/** The size from which the journal is compacted: about one day of a thousand machines. */
 const compactThresholdBytes = 1 << 20;
 
 /** Duplicates occur only during server startup. */

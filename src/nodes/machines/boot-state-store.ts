@@ -9,10 +9,10 @@ import { stateDirectory } from '../../config/directory.ts';
 import { checkedEntry } from './journal-entry.ts';
 import { bootStages, type Observation, observe, type SeenMachine } from './observed.ts';
 
-/** About one quiet day of a hundred nodes. */
+/** The size from which the journal is compacted: about one quiet day of a hundred nodes. */
 const compactThresholdBytes = 4 << 20;
 
-/** Bounds memory under a flood of forged MAC addresses. */
+/** The most unknown machines that are remembered, which bounds the memory under a flood of forged MAC addresses. */
 const maxUnknownMachines = 1000;
 
 /** Limits journal writes for reports that change only the timestamp. */

@@ -42,7 +42,7 @@ const loaderTimeoutMs = 60_000;
 /** PCs that are switched on one by one within this time still boot as a room. */
 const roomWindowMs = 300_000;
 
-/** Fits one line of the status table. */
+/** The longest detail, which fits one line of the status table. */
 const maxDetailLength = 200;
 
 /** Stages that a node may report itself. Any other word is a step of its initramfs. */
@@ -51,7 +51,7 @@ const selfReportedStages: readonly BootStage[] = ['failed', 'root', 'up', 'leavi
 /** Stages in which a node has left its initramfs. */
 const runningStages: readonly BootStage[] = ['root', 'agent', 'up', 'leaving'];
 
-/** Keeps the failed units within one line of the status table. */
+/** The most failed units that are named, so that they fit one line of the status table. */
 const maxUnitsShown = 3;
 const maxUnitNameLength = 50;
 

@@ -3,7 +3,7 @@ import { randomInt } from 'node:crypto';
 import type { Ipv4 } from '../../base/addresses.ts';
 import type { Clock } from '../../base/clock.ts';
 
-/** Nodes announce themselves every minute. */
+/** The silence after which a peer is forgotten. Nodes announce themselves every minute. */
 const peerTimeoutMs = 150_000;
 
 /** The nodes that came just before have bandwidth to spare. Random ones lead out of a part of the room that is off. */

@@ -69,7 +69,9 @@ export interface RegisterOutcome {
   }[];
 }
 
-/** Each attempt parses farm.yaml, so forged requests could overload the server. */
+/**
+ * The pause after a failed registration. Each attempt parses farm.yaml, so forged requests could overload the server.
+ */
 const failureBackoffMs = 30_000;
 
 export function noRegistration(now: number): Registration {

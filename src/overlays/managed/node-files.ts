@@ -31,7 +31,7 @@ export interface OwnText {
   readonly text: string;
 }
 
-/** More than ten times the longest list that farm makes for 2,000 nodes. */
+/** The largest file that is read: more than ten times the longest list that farm makes for 2,000 nodes. */
 const maxTextBytes = 4 << 20;
 
 /** Returns true if the node sees the base's content at this place, or nothing where the base has nothing. */

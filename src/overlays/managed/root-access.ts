@@ -22,7 +22,10 @@ export interface RootAccess {
 
 const nodeKeyPaths = [homeKeysPath, `${homeKeysPath}2`, 'etc/ssh/authorized_keys.d/root'];
 const checkedAgain = 'farm looks again when the node boots or farm.yaml changes';
-/** Keys begin alike, and those of security tokens also end alike. Their comments are not shown, since they name people. */
+/**
+ * The characters of a key that a message shows. Keys begin alike, and those of security tokens also end alike. Their
+ * comments are not shown, since they name people.
+ */
 const shownKeyLength = 20;
 const overlayHint = `farm overlay edit /${homeKeysPath} --node NODE`;
 

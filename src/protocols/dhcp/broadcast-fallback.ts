@@ -6,7 +6,7 @@ import type { Route } from './route.ts';
  * A repeat within this time means that the reply was missed. Clients retransmit after 4, 8, 16 and 32 s (RFC 2131 4.1).
  */
 const retransmitWindowMs = 60_000;
-/** About 100 bytes each. The oldest are evicted. */
+/** The most clients that are remembered, at about 100 bytes each. The oldest are evicted. */
 const maxClients = 8_192;
 
 interface LastReply {

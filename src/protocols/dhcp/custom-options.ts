@@ -33,7 +33,7 @@ export const reservedOptions: ReadonlyMap<number, string> = new Map([
   [255, 'it ends the list'],
 ]);
 
-/** Leaves space for the boot options in the same datagram. */
+/** The longest value of an option, which leaves space for the boot options in the same datagram. */
 const maxValueBytes = 1024;
 const privateUse = 'name its code and type, e.g. vendor-x: { code: 224, type: u16, value: 5 }';
 

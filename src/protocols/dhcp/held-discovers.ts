@@ -2,7 +2,10 @@
 // later still gets its offer. A ROM repeats its DISCOVER only until any server has offered an address. It then listens
 // for a boot file for a few seconds, and gives up.
 
-/** UEFI and Intel's ROMs collect offers for 4 s at their first attempt, and for 8 s at their second. */
+/**
+ * The longest time for which a DISCOVER is held. UEFI and Intel's ROMs collect offers for 4 s at their first attempt,
+ * and for 8 s at their second.
+ */
 const holdMs = 8000;
 
 /** A room that is switched on at once has fewer machines. The oldest request makes way for a new one. */

@@ -1,6 +1,6 @@
 // Holds replies until their leases are on disk (group commit), preserving per-client order.
 
-/** Up to 1.5 kB each. Further replies are dropped, and their clients retry. */
+/** The most replies that wait for the disk, at up to 1.5 kB each. Further ones are dropped, and their clients retry. */
 export const maxUnsavedReplies = 4_096;
 
 export interface UnsavedRepliesOptions<Reply> {

@@ -25,7 +25,7 @@ const authSys = 1;
  * unmount.
  */
 const maxMounts = 8192;
-/** Keeps a DUMP reply within one RPC record. */
+/** The largest DUMP reply, which fits one RPC record. */
 const maxDumpBytes = 1024 * 1024;
 /** List marker, client address, two lengths and path padding. */
 const entryOverheadBytes = 32;

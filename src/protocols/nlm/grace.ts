@@ -9,7 +9,7 @@ export const gracePeriodMs = 50_000;
 const ticksPerPeriod = 10;
 /** What is left at least after a sign that reclaims are on their way. Linux repeats a call after one tick. */
 const ticksAfterProgress = 3;
-/** One hung disk or client must not keep all others from locking for longer. */
+/** The longest grace period, in ticks. One hung disk or client must not keep all others from locking for longer. */
 const maxTicks = 6 * ticksPerPeriod;
 
 export class GracePeriod {

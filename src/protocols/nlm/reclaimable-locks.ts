@@ -3,7 +3,7 @@
 import type { Ipv4 } from '../../base/addresses.ts';
 import type { FileIdentity, LockRequest } from './lock.ts';
 
-/** Takes about 3 MB. */
+/** The most files that are remembered, which take about 3 MB. */
 const maxRememberedFiles = 16_384;
 
 export class ReclaimableLocks {

@@ -8,9 +8,9 @@ import { encodeReply, flavors, type Reply } from './message.ts';
 
 /** Covers a client's in-flight calls: at most a few hundred on Linux. */
 const maxRepliesPerClient = 512;
-/** About 50 MB. */
+/** The most replies for all clients, which take about 50 MB. */
 const maxCachedReplies = 131_072;
-/** Twice Linux's default retransmission timeout (timeo=600). */
+/** The time for which a reply is kept: twice Linux's default retransmission timeout (timeo=600). */
 const replyTtlMs = 120_000;
 /**
  * Offsets of the credential flavor and the AUTH_SYS stamp (RFC 5531 9, appendix A). Linux up to 4.19 stamps the current

@@ -33,7 +33,10 @@ const defaultBlksize = 512;
 const blksizeRange = [8, 65_464] as const;
 /** RFC 7440 allows 65535, but the window must stay within half the block number space to be unambiguous. */
 const windowsizeRange = [1, 32_767] as const;
-/** Linux's default receive buffer is 212,992 bytes, but it charges an 8 KiB packet twice its size. */
+/**
+ * The most bytes in a window. Linux's default receive buffer is 212,992 bytes, but it charges an 8 KiB packet twice its
+ * size.
+ */
 const maxWindowBytes = 65_536;
 /** Smallest and largest timeout in seconds (RFC 2349). */
 const timeoutRange = [1, 255] as const;

@@ -1,6 +1,6 @@
 // Limits TFTP packets per event loop iteration, so that other services, especially DHCP, stay responsive.
 
-/** About 1 ms, at 10 microseconds per packet. */
+/** The packets in one turn, which take about 1 ms at 10 microseconds each. */
 const packetsPerTurn = 100;
 /** A turn that gives way. Not zero, so that a flood of requests cannot stop the transfers. */
 const packetsPerShortTurn = 16;

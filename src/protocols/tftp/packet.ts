@@ -37,7 +37,7 @@ export const dataHeader = 4;
 /** RFC 2347 allows 512 bytes; we accept a full Ethernet frame, which fits any boot file name. */
 const maxRequestBytes = 1472;
 
-/** Firmware displays an error message on one line. */
+/** The longest error message. Firmware displays an error message on one line. */
 const maxMessageLength = 78;
 
 /**

@@ -20,7 +20,7 @@ const initialRtoMs = 500;
 const defaultTimeoutSeconds = 5;
 /** Overrides longer client timeouts, which would outlast the transfer's idle timeout. */
 const maxRtoMs = 12_000;
-/** Rounding lets thousands of transfers share a few timer lists. */
+/** The step to which timeouts are rounded. Rounding lets thousands of transfers share a few timer lists. */
 const granularityMs = 10;
 
 /**

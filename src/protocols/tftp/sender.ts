@@ -21,7 +21,7 @@ export interface SenderOptions {
   readonly onFirstReply?: () => void;
 }
 
-/** Lets the client drain its receive ring between bursts. */
+/** The pause between bursts, in which the client drains its receive ring. */
 const burstGapMs = 1;
 
 export class Sender {

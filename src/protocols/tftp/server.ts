@@ -30,7 +30,10 @@ const defaultLimits: TftpLimits = { transfers: 4096, transfersPerClient: 16, win
 
 const busyLogIntervalMs = 1000;
 
-/** Reading the MTU lists all interfaces, which is too slow for each request of a room. */
+/**
+ * The time for which an MTU is remembered. Reading the MTU lists all interfaces, which is too slow for each request of
+ * a room.
+ */
 const mtuLifetimeMs = 1000;
 
 /** Holds a room's requests, and in single-port mode all ACKs. Bytes, capped by net.core.rmem_max. */

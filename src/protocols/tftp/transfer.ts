@@ -71,10 +71,10 @@ export interface TransferStep {
   readonly effects: readonly TransferEffect[];
 }
 
-/** Longer than any ROM waits before it starts over. */
+/** The silence that ends a transfer, which is longer than any ROM waits before it starts over. */
 const idleTimeoutMs = 90_000;
 
-/** Fits in any receive ring. */
+/** The smallest burst, which fits in any receive ring. */
 const minBurstPackets = 4;
 /** Growth per loss-free window. Slow, since a burst that overflowed once probably will again. */
 const burstGrowth = 1 / 8;

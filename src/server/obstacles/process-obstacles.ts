@@ -5,7 +5,7 @@ import type { Log } from '../../base/log.ts';
 import type { Obstacle } from '../../config/disks/obstacle.ts';
 import { failingDiskObstacles, retestDisks } from './failing-disks.ts';
 
-/** Collecting reads only memory, unless something is full. */
+/** The time between two collections. Collecting reads only memory, unless something is full. */
 const collectIntervalMs = 200;
 const retestIntervalMs = 2000;
 

@@ -1,7 +1,7 @@
 // Runs password checks one at a time, so that they take at most one CPU. Their sources take turns.
 import { SerialQueue } from '../../base/serial-queue.ts';
 
-/** More would let one source delay its own users for long. */
+/** The most checks that wait for one source. More would let one source delay its own users for long. */
 const maxWaitingPerSource = 16;
 
 export class CheckQueue {

@@ -38,7 +38,7 @@ const timestampSlackMs = 20;
 /** How long a listing in progress may use stale names, as readdir(3) allows. */
 const snapshotTtlMs = 1000;
 
-/** For all directories together; about 50 MB. */
+/** The most cached names of all directories together, which take about 50 MB. */
 const maxCachedNames = 500_000;
 
 /** Per directory. Only deliberately crafted names exceed this. */

@@ -47,7 +47,7 @@ export interface LocatedObject {
 /** Returns the object for a directory entry, assigning an id if needed. */
 type Identify = (parent: ObjectId, directory: number, name: Name, stat: BigIntStats) => KnownObject;
 
-/** Deeper paths are walked again each time. */
+/** The most directories that stay open. Deeper paths are walked again each time. */
 const maxOpenDirectories = 256;
 
 /** A deeper path is treated as a cycle. */

@@ -14,7 +14,7 @@ import type { Locator } from './locator.ts';
 import { withTreeErrors } from './object.ts';
 import type { KnownObject } from './object-table.ts';
 
-/** Applies to readers and writers separately. */
+/** The most open files, for readers and writers separately. */
 const maxOpenFiles = 256;
 
 export class OpenDiskFiles {

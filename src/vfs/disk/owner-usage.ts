@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { FarmError } from '../../base/errors.ts';
 
-/** Per object, so that a quota also limits empty files. */
+/** The least that an object is charged, so that a quota also limits empty files. */
 export const minChargedBytes = 4096;
 /** Unit of `blocks` in stat(2), in bytes. */
 const sectorBytes = 512;

@@ -13,7 +13,7 @@ export interface Quota {
 
 export const unlimited: Quota = { bytes: Number.POSITIVE_INFINITY, objects: Number.POSITIVE_INFINITY };
 
-/** Other processes also write to the disk. */
+/** The time for which the free space is remembered. Other processes also write to the disk. */
 const freeSpaceTtlMs = 1000;
 
 /** Estimated journal space for a new object. */

@@ -18,7 +18,10 @@ export const idKeys = ['uid', 'gid'] as const;
 type IdKey = (typeof idKeys)[number];
 
 const accountFiles = { uid: '/etc/passwd', gid: '/etc/group' } as const;
-/** Higher ids may belong to the users of farm.yaml or LDAP, which are in neither file. */
+/**
+ * The highest id of a system account. Higher ids may belong to the users of farm.yaml or LDAP, which are in neither
+ * file.
+ */
 const lastSystemId = 999;
 /** LOGIN_NAME_MAX. A node can write longer names, which must not swell the journal. */
 const maxNameLength = 256;

@@ -5,7 +5,7 @@ import { openCheckedJournal } from '../checked-journal.ts';
 import { readChanges } from './changes.ts';
 import { PrivateState } from './private-state.ts';
 
-/** Exceeds the number of ids that a node allocates between two backups. */
+/** The ids that a restore skips, which are more than a node allocates between two backups. */
 const restoreIdGap = 1 << 24;
 
 /** The node may hold handles of objects created after the backup, which must not resolve to new objects. */

@@ -15,7 +15,7 @@ const loginLines: readonly (readonly [path: RegExp, line: RegExp])[] = [
   [/^\/etc\/passwd$/, /^root:/],
 ];
 
-/** Settings are far smaller. */
+/** The largest file that is read as settings, which are far smaller. */
 const maxSettingsBytes = 256 * 1024;
 /** The kernel's MAXSYMLINKS. */
 const symlinkLimit = 40;

@@ -11,7 +11,7 @@ import type { Login } from '../tokens.ts';
 import type { Api } from './operation.ts';
 import { type Call, emptySchema, findLogin, getOperation, type Operation, postOperation } from './operation.ts';
 
-/** Covers a school day. */
+/** The longest session, which covers a school day. */
 const maxSessionMs = 12 * 3_600_000;
 
 const credentials = z.union([

@@ -6,7 +6,10 @@ import { assignPlaces, extent, fullCell, type Size } from './layout.ts';
 const minCell: Size = { width: 64, height: 48 };
 /** A phone scrolls down anyway, so its cells stay wide enough for a pupil's name. */
 const minPhoneCell: Size = { width: 84, height: 64 };
-/** More machines are a cluster, whose bars and job dots matter more than seeing all at once. */
+/**
+ * The most machines that are fitted into the window. More machines are a cluster, whose bars and job dots matter more
+ * than seeing all at once.
+ */
 const maxFitted = 64;
 
 export interface Viewport extends Size {

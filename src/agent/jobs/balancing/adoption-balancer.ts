@@ -53,7 +53,10 @@ const moveOverheadMs = 100;
 const bandwidthFactor = 2;
 /** A node that did not take a process is not asked again for this long. */
 const refusalPauseMs = 3000;
-/** Moves share the home's network port, and each process is frozen until its own is complete. */
+/**
+ * The most processes that leave at once. Moves share the home's network port, and each process is frozen until its own
+ * is complete.
+ */
 const maxLeaving = 8;
 /** Less demand than this, above or below a node's CPUs, is noise. */
 const noiseCpus = 0.5;

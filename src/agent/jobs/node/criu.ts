@@ -3,7 +3,7 @@ import { errorMessage, FarmError } from '../../../base/errors.ts';
 import type { Log } from '../../../base/log.ts';
 import { run } from '../../../base/processes.ts';
 
-/** Allows for a busy old machine loading CRIU over NFS. */
+/** The wait for CRIU, which allows for a busy old machine that loads it over NFS. */
 const timeoutMs = 300_000;
 
 /** Without CRIU, the version is empty, and the error is what refuses all that needs it. */

@@ -19,14 +19,14 @@ import { nodeId } from '../job-spec.ts';
 /** HTTP endpoint for results. */
 export const resultsPath = '/agent/results';
 
-/** Per response; ample for sixteen commands. */
+/** The largest response with commands, which is ample for sixteen. */
 export const maxCommandsBytes = 64 * 1024;
-/** Per POST: sixteen results with full stdout and stderr. */
+/** The largest POST of results, which holds sixteen with full stdout and stderr. */
 const maxResultsBytes = 512 * 1024;
 
 const maxCommands = 16;
 const maxArgs = 8;
-/** More than a screenful of usage text. */
+/** The longest output of a command, which is more than a screenful of usage text. */
 const maxOutputLength = 8 * 1024;
 
 const readCommand = objectParser(() => ({

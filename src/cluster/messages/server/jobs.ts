@@ -85,7 +85,7 @@ export const jobStateSchema = z.enum(['starting', 'running', 'stopped']);
 export const maxListedArgs = 20;
 export const maxListedArgLength = 60;
 
-/** Keeps a reply within 1 MiB. */
+/** The most jobs in a reply, which keeps it within 1 MiB. */
 export const maxListedJobs = 500;
 
 const usage = {

@@ -28,7 +28,10 @@ export const listingPath = 'etc/farm/overlay.json';
 
 export const overlayPollMs = 10_000;
 export const maxRequestedFiles = 2000;
-/** Agent and server each need about ten times a reply's size in memory, and all nodes ask at once. */
+/**
+ * The most content that one request asks for. Agent and server each need about ten times a reply's size in memory, and
+ * all nodes ask at once.
+ */
 export const maxRequestedBytes = 8 * 2 ** 20;
 export const maxReportedPaths = 10;
 export const maxReportedLength = 300;

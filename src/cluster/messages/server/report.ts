@@ -26,13 +26,13 @@ import { maxUses, usePattern } from './use.ts';
 
 export const reportPath = '/agent/report';
 
-/** Applies when nothing has changed. */
+/** The time between two reports when nothing has changed. */
 export const reportIntervalMs = 5000;
 
 /** The speaker's report is the largest: about 100 KB for 200 members. */
 export const maxReportBytes = 160 * 1024;
 
-/** Keeps total traffic from growing quadratically. `counts` has the totals. */
+/** The most members in a report, so that total traffic does not grow quadratically. `counts` has the totals. */
 export const maxReportedMembers = 64;
 
 /** Members with full facts per report. The speaker rotates through them, covering 1,000 in 25 s. */

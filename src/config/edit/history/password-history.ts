@@ -14,7 +14,10 @@ const entrySchema = z.object({
 });
 const historySchema = z.object({ version: z.literal(1), users: z.array(entrySchema) });
 
-/** Users can change their passwords without end. The first hash, which was on the slip, is kept besides these. */
+/**
+ * The most replaced hashes that are kept for a user. Users can change their passwords without end. The first hash,
+ * which was on the slip, is kept besides these.
+ */
 const maxReplaced = 100;
 
 const digestOf = (hash: string): string => createHash('sha256').update(hash).digest('base64url').slice(0, 22);

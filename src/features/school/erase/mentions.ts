@@ -11,7 +11,7 @@ import { below, maxDepth } from '../handouts/source-folder.ts';
 import { findIn, sharedPaths } from './leaver-files.ts';
 import type { Leaver } from './leavers.ts';
 
-/** Any user can make a file of that name. farm writes none as large as this. */
+/** The largest note that is read. Any user can make a file of that name. farm writes none as large as this. */
 const maxNoteBytes = 16 * 1024 * 1024;
 const notes = ['-maxdepth', String(maxDepth), '-name', noteName, '-regex', `.+/${collectedName}(/[^/]+){3}`];
 

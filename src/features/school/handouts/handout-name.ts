@@ -6,7 +6,7 @@ import type { Lesson } from './lesson.ts';
 import { pathDigest, type Receipt } from './receipts.ts';
 import { pathText } from './report.ts';
 
-/** Leaves room for a suffix within NAME_MAX. */
+/** The longest name without its suffix, which leaves room for that within NAME_MAX. */
 const maxStemBytes = 230;
 const maxNamesakes = 500;
 

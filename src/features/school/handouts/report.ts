@@ -4,7 +4,7 @@ import type { Components } from '../../../vfs/disk/search.ts';
 import type { PupilReport } from '../page/schemas.ts';
 import type { Omission } from './source-folder.ts';
 
-/** Per pupil, who can make thousands. */
+/** The most omitted files that are named for a pupil, who can make thousands. */
 const maxNamedOmissions = 10;
 const maxShownPathLength = 200;
 

@@ -7,7 +7,7 @@ import { fdPath, lstatAt, openDirectoryAt, withPathFd } from '../../../vfs/disk/
 import { minChargedBytes } from '../../../vfs/disk/owner-usage.ts';
 import type { Components } from '../../../vfs/disk/search.ts';
 
-/** Each entry costs an fsync, and a whole class waits for the sum. */
+/** The most entries in a handout. Each entry costs an fsync, and a whole class waits for the sum. */
 export const maxEntries = 5000;
 export const maxDepth = 32;
 

@@ -32,7 +32,7 @@ const transliterations: Readonly<Record<string, string>> = {
   ...alphabet('т t ћ c у u ф f х kh ц ts ч ch џ dz ш sh щ shch ъ ie ы y э e ю iu я ia'),
   ...alphabet('α a β v γ g δ d ε e ζ z η i θ th ι i κ k λ l μ m ν n ξ x ο o π p ρ r σ s ς s τ t υ y φ f χ ch ψ ps ω o'),
 };
-/** Short enough to type and to append a number. */
+/** The longest generated login, which is short enough to type and to append a number. */
 const maxLoginLength = 20;
 /** For names in other scripts, which cannot be transliterated letter by letter. */
 const fallbackStem = 'user';
@@ -113,7 +113,7 @@ export function nameAllocator(taken: Iterable<string>, separator = ''): (stem: s
   };
 }
 
-/** About a class. */
+/** The most logins that a message lists, which is about one class. */
 const maxNamesShown = 40;
 
 /** Lists logins for a message. */

@@ -31,7 +31,7 @@ export interface ClassesPlan {
 
 type Changes = ReadonlyMap<UserAccount, UserChange>;
 
-/** Above the usual uids, each of which is also the gid of its user's own group. */
+/** The lowest gid of a class. It is above the usual uids, each of which is also the gid of its user's own group. */
 const firstClassGid = 70_000;
 /** Leaves room for the prefix and a number in the 31 characters of a group's name. */
 const maxSlugLength = 20;

@@ -45,7 +45,9 @@ const requestTimeoutMs = 30_000;
 /** A loader resets the NIC, after which spanning tree may block its port for 30 s. */
 const loaderTimeoutMs = 60_000;
 
-/** Some firmware downloads a file twice, the first time to learn its size. */
+/**
+ * The number of downloads that makes a loop. Some firmware downloads a file twice, the first time to learn its size.
+ */
 const loopDownloads = 3;
 
 /** After this much silence, a download belongs to another attempt rather than to a loop. */

@@ -134,10 +134,12 @@ interface Offer extends HeapItem {
 /** Addresses tracked per pool, about 400 bytes each. Beyond this, old addresses are reused. */
 const maxSlots = 262_144;
 
-/** Sixteen offers for each of 1,000 machines booting at once. A flood evicts the oldest. */
+/** The most open offers: sixteen for each of 1,000 machines booting at once. A flood evicts the oldest. */
 const maxOffers = 16_384;
 
-/** Clients retransmit a REQUEST for a minute (RFC 2131 4.1: after 4, 8, 16 and 32 s). */
+/**
+ * The time for which an offer holds. Clients retransmit a REQUEST for a minute (RFC 2131 4.1: after 4, 8, 16 and 32 s).
+ */
 const offerTtlMs = 120_000;
 
 /** Probe results expire, since statically configured machines may appear. */

@@ -7,7 +7,7 @@ import { busyUntil, type Slot } from './lease-pool.ts';
 /** Enough probed addresses for a whole rack powering on. */
 const maxProbedAhead = 256;
 
-/** Per pool. This many in half a second is negligible on Ethernet. */
+/** The most probes at once in a pool. This many in half a second is negligible on Ethernet. */
 const maxConcurrentProbes = 256;
 
 /** Token bucket for clients made to wait for a probe. In a flood the rest get unprobed addresses. */

@@ -15,7 +15,7 @@ import { statusOf } from '../status.ts';
 import type { ReaddirArguments, ReaddirplusArguments } from './arguments.ts';
 import type { ListedEntry, ListResult } from './results.ts';
 
-/** About 1500 entries with attributes, which block other calls for a few milliseconds. */
+/** The largest listing: about 1500 entries with attributes, which block other calls for a few milliseconds. */
 const maxListingBytes = 256 * 1024;
 
 /** A listing with this many entries is sent as it is, rather than started again after a wait for the disk. */

@@ -6,9 +6,9 @@ import { decodeReply, encodeCall } from '../../rpc/client-message.ts';
 import { lastFragment, RecordReader } from '../../rpc/record.ts';
 import type { CallOutcome, CallTransport } from './remote-call.ts';
 
-/** Covers both the connect and the reply. */
+/** The wait for both the connection and the reply. */
 const callTimeoutMs = 5000;
-/** Lock managers and port mappers send short replies. */
+/** The largest reply. Lock managers and port mappers send short replies. */
 const maxReplyBytes = 65_536;
 
 /** `timeScale` multiplies all timeouts, for tests. */

@@ -14,7 +14,7 @@ import {
   universalAddress,
 } from './mappings.ts';
 
-/** Net ids, addresses and owners are all short. */
+/** The longest string in a call. Net ids, addresses and owners are all short. */
 const maxStringBytes = 256;
 
 /** nc_semantics of netconfig(5): tpi_cots_ord and tpi_clts. */

@@ -20,7 +20,7 @@ const maxBindAttempts = 20;
 
 const procedures = { set: 1, unset: 2 } as const;
 
-/** Short, since rpcbind is local. */
+/** The wait for a reply, which is short since rpcbind is local. */
 const replyTimeoutMs = 500;
 const maxAttempts = 3;
 

@@ -6,7 +6,7 @@ import type { Content } from '../../base.ts';
 import { contentDigest, unknown } from '../../digest.ts';
 import type { Copier, Copy, Source } from './detach.ts';
 
-/** Each copy is synced, and a disk takes several syncs at once. */
+/** The copies that run at once. Each copy is synced, and a disk takes several syncs at once. */
 const copiesAtOnce = 16;
 
 interface Target {

@@ -6,7 +6,7 @@ import { checkpointKeyOf } from '../../../../cluster/formats/checkpoint.ts';
 import type { CheckpointStore } from '../../../../cluster/formats/checkpoint-store.ts';
 import type { JobSpec } from '../../../../cluster/messages/job-spec.ts';
 
-/** Starting a service takes seconds on a busy old machine. */
+/** The wait for systemd. Starting a service takes seconds on a busy old machine. */
 const systemdTimeoutMs = 60_000;
 const mosrun = '/usr/bin/mosrun';
 

@@ -10,7 +10,7 @@ import { isRunComplete, nextCompression } from '../../../balancing-rules/adaptiv
 import { write } from './lines.ts';
 
 const headBytes = 5;
-/** Larger frames do not compress better at level 1. */
+/** The largest frame. Larger frames do not compress better at level 1. */
 const maxFrameBytes = 256 * 1024;
 
 /** `plain`: bytes from CRIU. `sent`: bytes on the wire. */

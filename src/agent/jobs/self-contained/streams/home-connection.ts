@@ -8,7 +8,7 @@ import { positionsCall } from '../../../messages/jobs.ts';
 import { type StreamsHeader, streamsPurpose } from '../../../messages/streams.ts';
 import type { JobStreams } from './job-streams.ts';
 
-/** Doubles after each attempt. */
+/** The first delay of a retry, which doubles after each attempt. */
 const minRetryDelayMs = 200;
 const maxRetryDelayMs = 3000;
 /**

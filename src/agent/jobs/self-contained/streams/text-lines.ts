@@ -2,7 +2,7 @@
 import { WireError } from '../../../../base/errors.ts';
 import { readJson } from '../../../../base/json/read.ts';
 
-/** Ample for a signal name or an exit event. */
+/** The longest line, which is ample for a signal name or an exit event. */
 const maxLineLength = 512;
 
 export function encodeLine(value: unknown): Buffer {
