@@ -52,8 +52,14 @@ const exclusions = {
 };
 
 const cppcheckOptions = [
-  ...['--quiet', '--error-exitcode=1', '--enable=warning,portability,performance', '--inline-suppr'],
-  ...['--std=c11', '--platform=unix64', '-D_GNU_SOURCE', '--suppress=normalCheckLevelMaxBranches'],
+  '--quiet',
+  '--error-exitcode=1',
+  '--enable=warning,portability,performance',
+  '--inline-suppr',
+  '--std=c11',
+  '--platform=unix64',
+  '-D_GNU_SOURCE',
+  '--suppress=normalCheckLevelMaxBranches',
   ...['_Noreturn', 'noreturn'].map((word) => `-D${word}=__attribute__((__noreturn__))`),
 ];
 

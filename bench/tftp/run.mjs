@@ -82,8 +82,14 @@ const servers = {
   dnsmasq: {
     program: 'dnsmasq',
     args: () => [
-      ...['--keep-in-foreground', '--conf-file=/dev/null', '--port=0', '--user=root', '--log-facility=/dev/null'],
-      ...['--enable-tftp', `--tftp-root=${root}`, '--tftp-max=200'],
+      '--keep-in-foreground',
+      '--conf-file=/dev/null',
+      '--port=0',
+      '--user=root',
+      '--log-facility=/dev/null',
+      '--enable-tftp',
+      `--tftp-root=${root}`,
+      '--tftp-max=200',
     ],
     fixedPort: 69,
   },

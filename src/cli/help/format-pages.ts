@@ -17,7 +17,10 @@ export function formatPages(manual: string, version: string): readonly ManPage[]
       `.TH ${escapeRoff(name.toUpperCase())} 5 "" "farm ${escapeRoff(version)}" "farm"`,
       // Keys and paths must not be hyphenated, and lines with such long words cannot be justified. groff's macros
       // restore both settings at each paragraph, from the register HY and the string AD.
-      ...['.nr HY 0', '.nh', '.ds AD l', '.ad l'],
+      '.nr HY 0',
+      '.nh',
+      '.ds AD l',
+      '.ad l',
       '.SH NAME',
       `${escapeRoff(name)} \\- ${summary}`,
       ...blocksOf(pageText(manual, page)).flatMap((block) => blockLines(block, page)),

@@ -127,7 +127,16 @@ function listText(farm: Farm, { jobs, left }: JobOverview, now: number): string 
     ];
   });
   const others = left.map(({ id, home, uid, args: [program = '-'], state, checkpoint }) => [
-    ...[id, name(home), '-', userOf(farm, uid), basename(program), '-', '-', '-', state, age(checkpoint?.at, now)],
+    id,
+    name(home),
+    '-',
+    userOf(farm, uid),
+    basename(program),
+    '-',
+    '-',
+    '-',
+    state,
+    age(checkpoint?.at, now),
   ]);
   return table([
     ['JOB', 'HOME', 'NODE', 'USER', 'COMMAND', 'CPU', 'MB', 'MOVES', 'STATE', 'CHECKPOINT'],

@@ -31,13 +31,19 @@ export function neededPackets(farm: Farm, network: Network): readonly NeededPack
   const forAll = [
     // UEFI asks port 4011 only after a proxy's offer.
     ...(network.dhcp === 'off' ? [] : [udp(67, true), udp(4011, network.dhcp === 'proxy')]),
-    ...[udp(69, true), udp(123), tcp(httpPort, true)],
+    udp(69, true),
+    udp(123),
+    tcp(httpPort, true),
     ...(tls === undefined ? [] : [tcp(tls.port)]),
     ...ofFeatures.filter(({ isForNodes }) => isForNodes !== true),
   ];
   // The initramfs mounts the root over TCP, without the port mapper and without locks.
   const forNodes = [
-    ...[...both(111), tcp(2049, hasNfsRoot), udp(2049), ...both(4045), ...both(4046)],
+    ...both(111),
+    tcp(2049, hasNfsRoot),
+    udp(2049),
+    ...both(4045),
+    ...both(4046),
     ...ofFeatures.filter(({ isForNodes }) => isForNodes === true),
   ];
   const packet = ({ isForBoot = false, ...port }: NeededPort): NeededPacket => ({

@@ -360,7 +360,9 @@ async function store(
     ...tags.flatMap((tag) => ['--tag', tag]),
     ...patterns.flatMap((pattern) => ['--exclude', escaped(pattern)]),
     ...(excludeFile === undefined ? [] : ['--exclude-file', excludeFile]),
-    ...['--', ...entries, ...followed.flatMap((link) => targetsBelow(link, isExcluded))],
+    '--',
+    ...entries,
+    ...followed.flatMap((link) => targetsBelow(link, isExcluded)),
   ];
   return await runBackup(options, args, step, { frozen });
 }

@@ -90,7 +90,10 @@ async function signContents(key: KeyObject, building: string): Promise<void> {
 /** Returns hash and size of every file but those in root/, whose hashes are in root.mtree. */
 async function hashContents(building: string): Promise<ImageManifest['contents']> {
   const names = [
-    ...['root.mtree', squashfsFile, 'kernel', 'initramfs'],
+    'root.mtree',
+    squashfsFile,
+    'kernel',
+    'initramfs',
     ...present(building, [bootPackFile, closedSquashfsFile, commonInitramfsFile, partsFile, partsIndexFile]),
     ...readdirSync(building).filter((name) => name.endsWith(signatureSuffix) || name.endsWith(piecesSuffix)),
     ...loaderContents(building),

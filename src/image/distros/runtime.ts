@@ -30,8 +30,16 @@ const perlModulesPrefix = `/usr/local/lib/${basename(debianLibraries)}/perl/`;
  * is here because a root may be newer than this glibc.
  */
 const nssLibraries = [
-  ...['libanl.so.1', 'libdl.so.2', 'libm.so.6', 'libnsl.so.1', 'libpthread.so.0', 'libresolv.so.2', 'librt.so.1'],
-  ...['libutil.so.1', 'libnss_compat.so.2', 'libnss_systemd.so.2'],
+  'libanl.so.1',
+  'libdl.so.2',
+  'libm.so.6',
+  'libnsl.so.1',
+  'libpthread.so.0',
+  'libresolv.so.2',
+  'librt.so.1',
+  'libutil.so.1',
+  'libnss_compat.so.2',
+  'libnss_systemd.so.2',
 ];
 
 /** Returns as many of the wanted programs as one source has, since they share its glibc. Earlier sources win. */

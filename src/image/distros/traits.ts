@@ -123,7 +123,9 @@ export type RuntimeProgram = 'perl' | 'criu';
 /** farm's Perl programs load these. Red Hat packages most of them separately. */
 const perlModules = 'strict warnings Config Cwd Errno Fcntl File/Path IO/Handle IO/Socket/UNIX POSIX Socket'.split(' ');
 const perlDirectories = [
-  ...['usr/lib/*/perl-base', 'usr/lib/*/perl/*', 'usr/share/perl/*'],
+  'usr/lib/*/perl-base',
+  'usr/lib/*/perl/*',
+  'usr/share/perl/*',
   ...['usr/lib64', 'usr/lib', 'usr/share'].flatMap((top) => ['', '/*', '/*/*'].map((below) => `${top}/perl5${below}`)),
 ];
 

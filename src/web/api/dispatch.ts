@@ -16,7 +16,10 @@ import { requireSecureConnection, sessionOperations } from './session.ts';
 /** Returns the operations of the core and of the features. */
 export function allOperations(features: readonly PageFeature[]): readonly Operation[] {
   return [
-    ...[...sessionOperations, ...roomOperations, ...machineOperations, ...jobOperations],
+    ...sessionOperations,
+    ...roomOperations,
+    ...machineOperations,
+    ...jobOperations,
     ...features.flatMap(({ operations = [] }) => operations),
     getOperation(
       { path: '/openapi.json', summary: 'Get this OpenAPI document', isOpen: true, answer: z.unknown() },

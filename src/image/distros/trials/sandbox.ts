@@ -69,10 +69,26 @@ export async function askInSandbox(sandbox: Sandbox, { script, args }: Question)
   const { directory, host, addresses, timeoutMs = defaultTimeoutMs } = sandbox;
   if (sandbox.signal.aborted) return untested('interrupted');
   const command = [
-    ...['--pdeathsig', 'KILL', 'unshare', ...namespaces],
-    ...['sh', '-c', shellProgram(mountRoot + mount), 'farm-trial', resolve(directory), host, addresses.join(' ')],
-    ...['perl', '-e', perlProgram(confine), confinedMark],
-    ...['/bin/sh', '-c', `exec 2>&1\n${shellProgram(library + script)}`, 'farm-trial', ...args],
+    '--pdeathsig',
+    'KILL',
+    'unshare',
+    ...namespaces,
+    'sh',
+    '-c',
+    shellProgram(mountRoot + mount),
+    'farm-trial',
+    resolve(directory),
+    host,
+    addresses.join(' '),
+    'perl',
+    '-e',
+    perlProgram(confine),
+    confinedMark,
+    '/bin/sh',
+    '-c',
+    `exec 2>&1\n${shellProgram(library + script)}`,
+    'farm-trial',
+    ...args,
   ];
   // A session of its own keeps it away from the terminal.
   const child = spawn('setpriv', command, { env: environment, detached: true });

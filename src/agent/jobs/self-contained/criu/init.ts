@@ -26,8 +26,21 @@ export const sharedMemoryPath = '/dev/shm';
 
 /** Variables that dash or bash would modify or reject. */
 const shellVariables = new Set([
-  ...['OPTIND', 'LINENO', 'PPID', 'IFS', 'PS1', 'PS2', 'PS4', 'ENV'],
-  ...['UID', 'EUID', 'GROUPS', 'RANDOM', 'SECONDS', 'SHELLOPTS', 'BASHOPTS'],
+  'OPTIND',
+  'LINENO',
+  'PPID',
+  'IFS',
+  'PS1',
+  'PS2',
+  'PS4',
+  'ENV',
+  'UID',
+  'EUID',
+  'GROUPS',
+  'RANDOM',
+  'SECONDS',
+  'SHELLOPTS',
+  'BASHOPTS',
 ]);
 
 /** prlimit(1) names, indexed as in asm-generic/resource.h. */
@@ -44,17 +57,15 @@ export function wrapperArgs(spec: JobSpec): readonly string[] {
     return [resource, resources.indexOf(resource), soft, hard].join();
   });
   return [
-    ...[
-      'perl',
-      '-e',
-      perlProgram(jobUser),
-      '--',
-      String(spec.niceness),
-      limits.join(' '),
-      String(spec.uid),
-      String(spec.gid),
-      spec.groups.join(),
-    ],
+    'perl',
+    '-e',
+    perlProgram(jobUser),
+    '--',
+    String(spec.niceness),
+    limits.join(' '),
+    String(spec.uid),
+    String(spec.gid),
+    spec.groups.join(),
     ...(spec.streams === 'terminal' ? terminalArgs(spec.args, spec.window) : []),
   ];
 }
