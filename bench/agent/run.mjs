@@ -44,7 +44,7 @@ if (values.bare)
     name: 'bare I/O',
     source: top,
     node: process.execPath,
-    program: join(import.meta.dirname, 'bare.mjs'),
+    program: await bundle('agent/bare'),
   });
 enterOwnNamespaces();
 

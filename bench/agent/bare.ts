@@ -13,10 +13,10 @@ const addresses = Array.from({ length: size }, (_, index) => address.replace(/\d
 const peers = addresses.filter((other) => other !== address);
 const port = 5428;
 const buffer = Buffer.alloc(65_536);
-const open = (/** @type {string} */ path) => openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
+const open = (path: string) => openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
 const counters = ['stat', 'meminfo', 'net/dev', 'diskstats', 'pressure/memory'].map((name) => open(`/proc/${name}`));
 const inputs = readdirSync('/dev/input').map((name) => open(`/dev/input/${name}`));
-const sign = (/** @type {Buffer | string} */ bytes) => createHmac('sha256', 'key').update(bytes).digest();
+const sign = (bytes: Buffer | string) => createHmac('sha256', 'key').update(bytes).digest();
 
 const socket = createSocket('udp4').bind(port, address);
 socket.on('message', (bytes, from) => {
@@ -24,17 +24,17 @@ socket.on('message', (bytes, from) => {
   if (bytes[0] === 1) send(0, from.address);
 });
 
-function send(/** @type {number} */ wantsReply, /** @type {string} */ to) {
+function send(wantsReply: number, to: string) {
   const bytes = Buffer.alloc(1400, wantsReply);
   sign(bytes);
   socket.send(bytes, port, to);
 }
 
-function readInput(/** @type {number} */ fd) {
+function readInput(fd: number) {
   try {
     readSync(fd, buffer);
   } catch (error) {
-    if (/** @type {NodeJS.ErrnoException} */ (error).code !== 'EAGAIN') throw error;
+    if ((error as NodeJS.ErrnoException).code !== 'EAGAIN') throw error;
   }
 }
 
