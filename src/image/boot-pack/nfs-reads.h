@@ -11,6 +11,8 @@ struct nfs_reads {
 
 struct packed_file {
   uint64_t size;
+  // The part of the file that the pack leaves out.
+  uint64_t gap_offset, gap_bytes;
   // -1 if the node has another file at this path.
   int fd;
   struct stat found;

@@ -17,8 +17,8 @@
 #include <zstd.h>
 
 #define SWITCH_TIMEOUT_S 10
+// src/image/boot/boot-pack.ts has these two numbers too.
 #define RANGE_BYTES (1u << 20)
-// src/image/boot/boot-pack.ts has the same limit.
 #define MAX_FILES 16384
 
 static struct packed_file files[MAX_FILES];
@@ -51,12 +51,13 @@ static bool unpack_line(ZSTD_DCtx *pack, char *line, size_t room) {
 
 // The file is the image's own if it has its number, size and times. An overlay has another number, and a change by
 // the node sets the ctime. The kernel validates its cache by the same attributes.
-static struct packed_file open_unchanged(int root, const char *path, uint64_t id, uint64_t size, struct timespec time) {
+static void open_unchanged(struct packed_file *file, int root, const char *path, uint64_t id, struct timespec time) {
   struct stat found = {0};
   bool is_same = fstatat(root, path, &found, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(found.st_mode) &&
-                 found.st_ino == id && (uint64_t)found.st_size == size &&
+                 found.st_ino == id && (uint64_t)found.st_size == file->size &&
                  memcmp(&found.st_mtim, &time, sizeof time) == 0 && memcmp(&found.st_ctim, &time, sizeof time) == 0;
-  return (struct packed_file){size, is_same ? openat(root, path, O_RDONLY | O_NOFOLLOW) : -1, found};
+  file->fd = is_same ? openat(root, path, O_RDONLY | O_NOFOLLOW) : -1;
+  file->found = found;
 }
 
 // Opens the files of the index, as far as they fit into `room` bytes. Returns their number.
@@ -67,14 +68,17 @@ static int open_files(ZSTD_DCtx *pack, const char *root_path, uint64_t room) {
   uint64_t total = 0;
   while (unpack_line(pack, line, sizeof line)) {
     if (line[0] == '\0') return count;
-    uint64_t id, size;
+    struct packed_file file = {0};
+    uint64_t id;
     struct timespec time;
     int path_at;
-    if (count == MAX_FILES ||
-        sscanf(line, "%" SCNu64 " %" SCNu64 " %ld %ld %n", &id, &size, &time.tv_sec, &time.tv_nsec, &path_at) != 4)
-      break;
-    total += size;
-    if (total <= room) files[count++] = open_unchanged(root, line + path_at, id, size, time);
+    int fields = sscanf(line, "%" SCNu64 " %" SCNu64 " %" SCNu64 " %" SCNu64 " %ld %ld %n", &id, &file.size,
+                        &file.gap_offset, &file.gap_bytes, &time.tv_sec, &time.tv_nsec, &path_at);
+    if (count == MAX_FILES || fields != 6) break;
+    total += file.size - file.gap_bytes;
+    if (total > room) continue;
+    open_unchanged(&file, root, line + path_at, id, time);
+    files[count++] = file;
   }
   fail("the boot pack has no index");
 }
@@ -83,6 +87,7 @@ static int open_files(ZSTD_DCtx *pack, const char *root_path, uint64_t room) {
 static bool load_file(ZSTD_DCtx *pack, struct nfs_reads *reads, struct packed_file file, uint64_t *loaded) {
   static uint8_t range[RANGE_BYTES];
   for (uint64_t offset = 0; offset < file.size; offset += RANGE_BYTES) {
+    if (offset >= file.gap_offset && offset - file.gap_offset < file.gap_bytes) continue;
     size_t length = MIN(RANGE_BYTES, file.size - offset);
     if (!unpack(pack, range, length)) return false;
     if (file.fd < 0) continue;

@@ -70,7 +70,7 @@ async function addDerivedFiles(building: string, about: RootPart & InitramfsPart
   if (!isOutdated(about) && hasModules) await splitInitramfs(building, epoch, signal);
   // An Etherboot ROM loads this file at every boot, and exists for none of the omitted cards.
   if (existsSync(join(building, commonInitramfsFile))) writeNetBootImage(building, commonInitramfsFile);
-  if (initramfs.usesPeers !== true) return;
+  if (isOutdated(about) || !initramfs.usesPeers) return;
   await writeBootPack(building, signal);
   for (const name of present(building, [bootPackFile, squashfsFile]))
     writeFileSync(join(building, `${name}${piecesSuffix}`), await pieceList(join(building, name)));

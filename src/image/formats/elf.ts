@@ -1,13 +1,14 @@
-// Reads the architecture of an ELF file, and the segments and shared libraries of a 64-bit one (elf(5)).
+// Reads the architecture of an ELF file, and the segments, shared libraries and exported data of a 64-bit one (elf(5)).
 
 const magic = '\x7fELF\x02\x01';
 export const segmentTypes = { load: 1, dynamic: 2, interpreter: 3 } as const;
-export const dynamicTags = { needed: 1, stringTable: 5, stringBytes: 10, rpath: 15, debug: 21, runpath: 29 } as const;
+export const dynamicTags = { needed: 1, stringTable: 5, symbolTable: 6, stringBytes: 10, rpath: 15, debug: 21, runpath: 29 } as const;
 const programHeaderBytes = 56;
 export const dynamicEntryBytes = 16;
 /** The sizes come from the file, which may be damaged. */
 const maxReadBytes = 1 << 16;
 const maxNameBytes = 256;
+const symbolBytes = 24;
 
 /** Returns fewer bytes at the end of the file. */
 export type ReadAt = (offset: number, length: number) => Buffer;
@@ -66,22 +67,44 @@ export function segmentsOf(read: ReadAt): Segment[] {
 
 /** Returns the DT_NEEDED names; none for a static program, or a file of another kind. */
 export function neededLibraries(read: ReadAt): string[] {
-  const readAt = bounded(read);
+  const { valuesOf, offsetOf } = dynamicSection(read);
+  const strings = offsetOf(valuesOf(dynamicTags.stringTable)[0]);
+  return strings === undefined ? [] : valuesOf(dynamicTags.needed).map((at) => nameAt(read, strings + at));
+}
+
+/** Returns where the file has the first exported symbol whose name matches. */
+export function exportedObject(file: Buffer, name: RegExp): { offset: number; bytes: number } | undefined {
+  const read = readerOf(file);
+  const { valuesOf, offsetOf } = dynamicSection(read);
+  const symbols = offsetOf(valuesOf(dynamicTags.symbolTable)[0]);
+  const strings = offsetOf(valuesOf(dynamicTags.stringTable)[0]);
+  if (symbols === undefined || strings === undefined) return undefined;
+  // No entry tells the number of symbols, but linkers put their names after them.
+  const found = records(file.subarray(symbols, strings), symbolBytes).find((symbol) =>
+    name.test(nameAt(read, strings + symbol.readUInt32LE(0))),
+  );
+  const offset = found && offsetOf(u64(found, 8));
+  return found === undefined || offset === undefined ? undefined : { offset, bytes: u64(found, 16) };
+}
+
+/** `valuesOf` returns the entries with a tag, and `offsetOf` the place of an address in the file. */
+function dynamicSection(read: ReadAt) {
   const segments = segmentsOf(read);
   const dynamic = segments.find(({ type }) => type === segmentTypes.dynamic);
-  if (dynamic === undefined) return [];
-  const entries = records(readAt(dynamic.offset, dynamic.bytes), dynamicEntryBytes);
-  const valuesOf = (tag: number): number[] =>
-    entries.filter((entry) => u64(entry, 0) === tag).map((entry) => u64(entry, 8));
-  const [strings = -1] = valuesOf(dynamicTags.stringTable);
-  const holder = segments.find(
-    ({ type, address, bytes }) => type === segmentTypes.load && strings >= address && strings < address + bytes,
-  );
-  if (holder === undefined) return [];
-  return valuesOf(dynamicTags.needed).map((at) => {
-    const text = readAt(strings - holder.address + holder.offset + at, maxNameBytes).toString('latin1');
-    return text.split('\0', 1).join('');
-  });
+  const entries = dynamic === undefined ? [] : records(bounded(read)(dynamic.offset, dynamic.bytes), dynamicEntryBytes);
+  return {
+    valuesOf: (tag: number): number[] => entries.filter((entry) => u64(entry, 0) === tag).map((entry) => u64(entry, 8)),
+    offsetOf(at = -1): number | undefined {
+      const holder = segments.find(
+        ({ type, address, bytes }) => type === segmentTypes.load && at >= address && at < address + bytes,
+      );
+      return holder && at - holder.address + holder.offset;
+    },
+  };
+}
+
+function nameAt(read: ReadAt, offset: number): string {
+  return bounded(read)(offset, maxNameBytes).toString('latin1').split('\0', 1).join('');
 }
 
 export function u64(bytes: Buffer, offset: number): number {

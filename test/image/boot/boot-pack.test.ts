@@ -54,7 +54,7 @@ test('an image adds and excludes files, but none that not everybody may read', a
     'opt/loop': '->loop',
   });
   expect(execFileSync('zstd', ['-dc', pack], { encoding: 'utf8' })).toMatch(
-    /^\d+ 6 1750000000 5 opt\/b\n\d+ 5 1750000000 5 opt\/a b\n\nsecondfirst$/,
+    /^\d+ 6 0 0 1750000000 5 opt\/b\n\d+ 5 0 0 1750000000 5 opt\/a b\n\nsecondfirst$/,
   );
 });
 

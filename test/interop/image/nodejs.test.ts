@@ -1,6 +1,6 @@
 // The Node.js of the runtime runs in a root that has nothing else, or only what would break it.
 import { execFileSync } from 'node:child_process';
-import { copyFileSync, mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -8,6 +8,8 @@ import { removeTree } from '../../../src/base/files/remove-tree.ts';
 import { koffiForNodes } from '../../../src/base/installed/koffi.ts';
 import { runtimePrograms } from '../../../src/base/installed/runtime.ts';
 import { agentDirectory, nativeDirectory, version } from '../../../src/cli/package.ts';
+import { writeBootPack } from '../../../src/image/boot/boot-pack.ts';
+import { formatMtree } from '../../../src/image/formats/mtree.ts';
 import { findNode } from '../../../src/image/distros/nodejs.ts';
 import { addRuntime } from '../../../src/image/distros/runtime.ts';
 import { RootWriter } from '../../../src/image/root/root-writer.ts';
@@ -20,7 +22,7 @@ beforeAll(async () => {
   const writer = new RootWriter(root);
   writer.addDirectory('.', { mode: 0o755, uid: 0, gid: 0, mtime: { seconds: 0, nanoseconds: 0 } });
   await addRuntime(writer, findNode(undefined, []));
-  writer.finish();
+  writeFileSync(join(root, '../root.mtree'), formatMtree(writer.finish()));
   for (const directory of ['etc', 'lib64']) mkdirSync(join(root, directory));
   for (const name of ['libc.so.6', 'libstdc++.so.6']) writeFileSync(join(root, 'lib64', name), 'of another system');
   writeFileSync(join(root, 'etc/hosts'), '10.11.0.1 server\n');
@@ -36,6 +38,21 @@ function node(...args: readonly string[]): string {
 
 it("the agent starts, whatever the user's LD_LIBRARY_PATH", () => {
   expect(node('/farm-agent.mjs', '--version')).toBe(version());
+});
+
+it("the boot pack has all of it but a gap, which lies in ICU's data", { timeout: 120_000 }, async () => {
+  await writeBootPack(join(root, '..'), new AbortController().signal);
+  const pack = execFileSync('zstd', ['-dc', join(root, '../boot.pack')], { maxBuffer: 1 << 30 });
+  const lines = pack.toString('latin1', 0, pack.indexOf('\n\n')).split('\n');
+  const [, , offset = 0, bytes = 0] = lines[0]?.split(' ').map(Number) ?? [];
+  const program = readFileSync(`${root}${runtimePrograms}/node`);
+  const expected = Buffer.concat([program.subarray(0, offset), program.subarray(offset + bytes)]);
+  expect(pack.subarray(pack.indexOf('\n\n') + 2).subarray(0, expected.length).equals(expected)).toBe(true);
+  const symbols = execFileSync('readelf', ['-W', '--dyn-syms', process.execPath], { encoding: 'utf8', maxBuffer: 1 << 26 });
+  const [, address = '', size = ''] = /(\w+) +(\w+) OBJECT .* icudt\d+_dat$/m.exec(symbols) ?? [];
+  expect(offset).toBeGreaterThanOrEqual(Number(`0x${address}`));
+  expect(offset + bytes).toBeLessThanOrEqual(Number(`0x${address}`) + Number(size));
+  expect(bytes).toBeGreaterThan(Number(size) * 0.9);
 });
 
 it('it has Temporal, looks up hosts, and calls the C library through koffi', () => {
