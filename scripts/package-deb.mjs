@@ -1,6 +1,7 @@
-// npm run package:deb: builds farm_VERSION_all.deb (deb(5)) without root, reproducibly for a given SOURCE_DATE_EPOCH.
-// It contains the files of `npm pack` and the manual's site, laid out according to Debian policy. --with-node builds
-// farm_VERSION_amd64.deb, which also contains Node.js; that needs micromamba.
+// npm run package:deb: builds farm_VERSION_amd64.deb (deb(5)) without root, reproducibly for a given SOURCE_DATE_EPOCH
+// and Node.js. It contains the files of `npm pack`, the manual's site, and the Node.js that builds it, laid out according
+// to Debian policy. --without-node builds farm_VERSION_all.deb, which is the default on other architectures; there,
+// --with-node is refused.
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {
@@ -24,7 +25,7 @@ import { koffiArchitectures } from './koffi.mjs';
 import { indented } from './licences.mjs';
 import { flag, readOptions } from './options.mjs';
 import { moveManual } from './package-manual.mjs';
-import { addNode, nodeDirectory, requireMicromamba } from './package-node.mjs';
+import { addNode, nodeDependencies, nodeDirectory, requirePortableNode } from './package-node.mjs';
 import { unpackProgram } from './package-program.mjs';
 import { manualPackages, outputOf, ready, top } from './ready.mjs';
 
@@ -56,9 +57,10 @@ const suggests = [
 const { values } = readOptions(import.meta.url, {
   out: { type: 'string', default: join(top, '.farm') },
   'with-node': flag,
+  'without-node': flag,
 });
 const needrestartSettings = '/etc/needrestart/conf.d/farm.conf';
-const hasNode = values['with-node'];
+const hasNode = values['with-node'] || (process.arch === 'x64' && !values['without-node']);
 const architecture = hasNode ? 'amd64' : 'all';
 const { version, description, license } = JSON.parse(readFileSync(join(top, 'package.json'), 'utf8'));
 const seconds = Number(
@@ -68,7 +70,7 @@ const seconds = Number(
 if (!Number.isInteger(seconds))
   throw new Error(`SOURCE_DATE_EPOCH is "${process.env['SOURCE_DATE_EPOCH']}", and not a number of seconds`);
 const date = new Date(seconds * 1000);
-if (hasNode) requireMicromamba();
+if (hasNode) requirePortableNode();
 ready(manualPackages);
 
 process.umask(0o022);
@@ -143,7 +145,7 @@ function commands(root, share) {
 
 function node(root, share) {
   write(join(root, nodeChooser), readFileSync(join(top, 'scripts/debian/node')), 0o755);
-  if (hasNode) appendFileSync(join(root, 'usr/share/doc/farm/copyright'), `\n${addNode(root, join(work, 'conda'))}`);
+  if (hasNode) appendFileSync(join(root, 'usr/share/doc/farm/copyright'), `\n${addNode(root)}`);
   const command = join(share, 'bin/farm');
   writeFileSync(command, readFileSync(command, 'utf8').replace(/^#!.*/, `#!${nodeChooser}`));
 }
@@ -163,21 +165,16 @@ function overrides(root) {
     // Whoever has Node.js has the C library.
     ...(hasNode ? [] : ['farm: missing-dependency-on-libc *\n']),
     `farm: wrong-path-for-interpreter ${nodeChooser} *\n`,
-    // The server's Node.js is not Debian's, and the agent's is that of the nodes.
+    // The server's Node.js is not Debian's.
     'farm: missing-dep-for-interpreter * (does not satisfy nodejs:any) *\n',
   ];
   if (hasNode) lines.push(...nodeOverrides().map((override) => `farm: ${override}\n`));
   write(join(root, 'usr/share/lintian/overrides/farm'), lines.join(''));
 }
 
-/** conda-forge's binaries and licence texts are passed on unchanged. Some of its libraries call nothing in libc. */
+/** Node.js has its libraries built in, and its licence texts are passed on unchanged. */
 function nodeOverrides() {
-  const binaryTags = [
-    'embedded-library',
-    'unstripped-binary-or-object',
-    'library-not-linked-against-libc',
-    'shared-library-lacks-prerequisites',
-  ];
+  const binaryTags = ['embedded-library', 'extra-license-file'];
   return [
     ...binaryTags.map((tag) => `${tag} *${nodeDirectory.slice(1)}/*`),
     'copyright-file-contains-full-apache-2-license',
@@ -199,7 +196,7 @@ function control(root) {
     Architecture: architecture,
     Maintainer: maintainer,
     'Installed-Size': size,
-    Depends: [...(hasNode ? ['libc6 (>= 2.36)'] : []), 'iproute2', 'nftables', 'wireguard-tools'].join(', '),
+    Depends: [...(hasNode ? nodeDependencies : []), 'iproute2', 'nftables', 'wireguard-tools'].join(', '),
     Recommends: recommends.join(', '),
     Suggests: suggests.join(', '),
     Section: 'admin',
@@ -209,7 +206,7 @@ function control(root) {
       'DHCP/BOOTP, TFTP, HTTP and NFS for machines that boot from the network,',
       'from one program and one configuration file, and an agent that makes them',
       hasNode
-        ? 'one cluster. It contains Node.js, for systems whose own is too old.'
+        ? 'one cluster. It contains the Node.js that the server and the nodes run.'
         : 'one cluster. It needs Node.js 26 or newer in /usr/local/bin or /usr/bin.',
     ].join('\n '),
   };
@@ -248,6 +245,5 @@ function normalizeMetadata(root) {
 }
 
 function isExecutable(path, { mode }) {
-  if (path.includes(`${nodeDirectory}/lib/`)) return false;
   return (mode & 0o100) !== 0 || (path.includes('/dist/') && readFileSync(path, 'latin1').startsWith('#!'));
 }

@@ -1,6 +1,6 @@
 // npm run package: builds all files of a release from the current commit, and SHA256SUMS. They are the Debian packages
 // with and without Node.js, the npm tarball, the kit for servers without apt, the list of the Debian packages that the
-// kit is taken from, and the source. Needs micromamba, and root or user namespaces to build the kit's image.
+// kit is taken from, and the source. Needs root or user namespaces to build the kit's image.
 // They go into .farm/farm-VERSION, or --out DIR. --kit-from FARM takes that farm's image debian-13 instead.
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { koffiArchitectures } from './koffi.mjs';
 import { readOptions } from './options.mjs';
-import { requireMicromamba } from './package-node.mjs';
+import { requirePortableNode } from './package-node.mjs';
 import { unpackProgram } from './package-program.mjs';
 import { manualPackages, ready, top } from './ready.mjs';
 
@@ -22,7 +22,7 @@ if (changes !== '') {
   console.error(`A release is built from a commit. Commit or remove these changes first:\n${changes}`);
   process.exit(2);
 }
-requireMicromamba();
+requirePortableNode();
 ready(['kmod', 'mmdebstrap', 'squashfs-tools', 'xz-utils', 'zstd', ...manualPackages]);
 mkdirSync(out, { recursive: true });
 
@@ -30,7 +30,7 @@ const work = mkdtempSync(join(tmpdir(), 'farm-release-'));
 try {
   const files = join(work, 'files');
   mkdirSync(files);
-  for (const options of [[], ['--with-node']])
+  for (const options of [[], ['--without-node']])
     run(process.execPath, 'scripts/package-deb.mjs', '--out', files, ...options);
   writeTarball(join(files, `farm-${version}.tgz`));
   const source = join(files, `farm-${version}-source.tar.gz`);
@@ -63,7 +63,8 @@ function writeKit(stem) {
   farm('-C', directory, 'image', 'kit', `${stem}.tar.gz`);
   const manifest = JSON.parse(readFileSync(join(directory, 'images/debian-13/current/manifest.json'), 'utf8'));
   const lines = Object.entries({ ...manifest.packages, ...manifest.bootPackages }).map((each) => each.join('='));
-  const title = `# The kit's programs are from these packages of Debian ${manifest.suite}, which has their licences and sources.`;
+  const title = `# The kit's programs are from these packages of Debian ${manifest.suite}, which has their licences and sources.
+# Its Node.js is ${process.versions.node} from nodejs.org, with the C and C++ libraries of the machine that has made it.`;
   writeFileSync(`${stem}-packages.txt`, `${[title, ...lines.sort()].join('\n')}\n`);
 }
 

@@ -1,6 +1,6 @@
 // npm run test:deb: tests the Debian packages, that with Node.js on a clean Debian 12, and the other on Debian 13. Run it
 // by hand, as root. Builds each twice and compares, runs lintian, installs it with apt in a new chroot, and uses it there
-// without a network. Needs mmdebstrap, lintian, micromamba and the Debian mirror that this machine's apt uses.
+// without a network. Needs mmdebstrap, lintian and the Debian mirror that this machine's apt uses.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,8 +12,8 @@ readOptions(import.meta.url, {});
 
 const { withHostNode } = await import('../test/support/host-node.ts');
 const variants = [
-  { suite: 'bookworm', options: ['--with-node'], hooks: [] },
-  { suite: 'trixie', options: [], hooks: withHostNode },
+  { suite: 'bookworm', options: [], hooks: [] },
+  { suite: 'trixie', options: ['--without-node'], hooks: withHostNode },
 ];
 
 /** Runs a new user's first steps and checks the package's other files. */
@@ -21,7 +21,7 @@ const check = /* sh */ `
 set -eux
 cd /
 test "$(farm --version)" = "$(dpkg-query -W -f '\${Version}' farm)"
-/usr/libexec/farm/node --version
+test "$(/usr/libexec/farm/node -p 'typeof Temporal')" = object
 farm init /srv/farm --name lab --interface eth1 --address 10.11.0.1/24
 farm -C /srv/farm add-node 52:54:00:12:34:56
 farm -C /srv/farm node list

@@ -56,3 +56,13 @@ it('refuses an old Node.js', () => {
   const onOldNode = () => run('--require', join(clone, 'older.cjs'), join(clone, 'bin/farm'), '--json');
   expect(onOldNode()).toEqual({ status: 2, stdout: '', stderr: expect.stringMatching(/20.19.2, which is too old/) });
 });
+
+it('refuses a Node.js without Temporal', () => {
+  write('lacking.cjs', 'delete globalThis.Temporal;');
+  write('dist/cli/version', '2.0.0');
+  expect(run('--require', join(clone, 'lacking.cjs'), join(clone, 'bin/farm'))).toEqual({
+    status: 2,
+    stdout: '',
+    stderr: expect.stringContaining('was built without Temporal'),
+  });
+});

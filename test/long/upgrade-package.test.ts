@@ -34,6 +34,7 @@ beforeAll(async () => {
     'dbus',
     'procps',
     'openssh-client',
+    'libatomic1',
     'nftables',
     'wireguard-tools',
     ...['mmdebstrap', 'squashfs-tools', 'xz-utils', 'zstd', 'kmod'],
@@ -44,8 +45,8 @@ beforeAll(async () => {
       env: { ...process.env, SOURCE_DATE_EPOCH: '1763740800' },
     });
   build(releasedSource('306e3e85'), '--with-node');
-  build(top, '--with-node');
   build(top);
+  build(top, '--without-node');
   await run(`until [ -S /run/systemd/private ]; do sleep 0.1; done; systemctl is-system-running --wait || true
     dpkg -i farm_${previous}_amd64.deb
     ip link add eth1 up type veth peer name pc; ip link set pc up; ip address add 10.11.0.1/24 dev eth1

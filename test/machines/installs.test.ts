@@ -43,7 +43,7 @@ beforeAll(() => {
   const prepare = /* sh */ `set -e
 mkdir "$0" && git ls-files -z | xargs -0 cp --parents -t "$0" && cd "$0"
 git init -q && git add -A && git -c user.name=test -c user.email=test@example.org commit -qm farm && git clone -q --bare . "$1/farm.git"
-ln -s "$2/node_modules" . && node scripts/package-deb.mjs --out "$1" && npm pack --ignore-scripts --silent --pack-destination "$1"`;
+ln -s "$2/node_modules" . && node scripts/package-deb.mjs --without-node --out "$1" && npm pack --ignore-scripts --silent --pack-destination "$1"`;
   execFileSync('sh', ['-c', prepare, sources, packages, top], { cwd: top, stdio: 'pipe' });
   rmSync(sources, { recursive: true });
 });

@@ -20,7 +20,7 @@ const { version } = JSON.parse(readFileSync(join(top, 'package.json'), 'utf8'));
 
 async function build(out: string, umask: string): Promise<string> {
   const env = { ...process.env, SOURCE_DATE_EPOCH: '1763740800', TZ: umask === '077' ? 'Asia/Tokyo' : 'UTC' };
-  const line = `umask ${umask}; exec "$0" scripts/package-deb.mjs --out "$1"`;
+  const line = `umask ${umask}; exec "$0" scripts/package-deb.mjs --without-node --out "$1"`;
   const { stdout } = await promisify(execFile)('sh', ['-c', line, process.execPath, join(work, out)], {
     cwd: top,
     env,
@@ -160,7 +160,7 @@ describe('the Debian package', () => {
     }
     const moved = script
       .replace('/usr/libexec/farm/nodejs/bin/node', join(directory, 'own'))
-      .replace('in /usr/local/bin/node /usr/bin/node', `in ${directory}/local ${directory}/system`);
+      .replace(/in \/usr\/local\/bin\/node( \$own|) \/usr\/bin\/node/, `in ${directory}/local$1 ${directory}/system`);
     const env = { ...process.env, DPKG_MAINTSCRIPT_ARCH: 'own' in versions ? 'amd64' : 'all' };
     const { status, stdout, stderr } = spawnSync('sh', ['-c', moved, 'sh', ...args], { encoding: 'utf8', env });
     return { status, stdout, stderr };
@@ -170,7 +170,8 @@ describe('the Debian package', () => {
   it.each([
     [{ own: 'v26.1.0' }, 'own'],
     [{ own: 'v26.1.0', system: 'v20.19.2', local: '' }, 'own'],
-    [{ own: 'v26.1.0', system: 'v26.0.0' }, 'system'],
+    [{ own: 'v26.1.0', system: 'v26.2.0' }, 'own'],
+    [{ own: 'v26.1.0', local: 'v26.2.0' }, 'local'],
     [{ system: 'v30.1.0', local: 'v25.9.0' }, 'system'],
     [{ system: 'v20.19.2', local: 'v26.0.0' }, 'local'],
   ])('with Node.js %j, installs and chooses the %s one', (versions, chosen) => {

@@ -53,7 +53,7 @@ iface eth0 inet static
 
 /** Does what `npm run package:deb` does, and returns the package's path. */
 export function buildPackage(directory: string, { withNode = true } = {}): string {
-  const args = [join(top, 'scripts/package-deb.mjs'), ...(withNode ? ['--with-node'] : []), '--out', directory];
+  const args = [join(top, 'scripts/package-deb.mjs'), ...(withNode ? [] : ['--without-node']), '--out', directory];
   return execFileSync(process.execPath, args, { encoding: 'utf8' }).trim();
 }
 
