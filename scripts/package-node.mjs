@@ -29,6 +29,7 @@ export function addNode(root) {
   const { text, isComplete } = nodeLicence();
   // farm passes this file on to each image.
   if (isComplete) writeFileSync(join(prefix, 'LICENSE'), text);
-  else console.warn("farm: this Node.js was installed without its file LICENSE, so the package only says where that is");
+  else
+    console.warn('farm: this Node.js was installed without its file LICENSE, so the package only says where that is');
   return `${nodeDirectory} contains Node.js ${process.versions.node}:\n\n${indented(text)}\n`;
 }

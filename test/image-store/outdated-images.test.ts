@@ -3,6 +3,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { decryptMessage, encryptMessage, type OverlayReply } from '../../src/cluster/messages/server/overlay.ts';
 import { parseFarm } from '../../src/config/config.ts';
 import { lentNodeDirectory } from '../../src/config/directory.ts';
 import { tagClient } from '../../src/config/farm.ts';
@@ -13,6 +14,7 @@ import { RootView } from '../../src/image/distros/root-view.ts';
 import { imageFaults } from '../../src/image-store/image-faults.ts';
 import { Images } from '../../src/image-store/images.ts';
 import { outdatedImageProblem, prepareLentNode } from '../../src/image-store/outdated-images.ts';
+import { RamRoots } from '../../src/server/ram-roots.ts';
 import { makeImage } from '../support/made-image.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'farm-outdated-'));
@@ -66,6 +68,40 @@ it("a server's restart leaves the copy as it is", () => {
 it('a root in RAM does not get it', () => {
   const node = farm.nodes[1] ?? expect.fail('n2 is missing');
   expect(overlayArchive(baseOf('old'), tagClient(farm, node)).length).toBeLessThan(10_000);
+});
+
+it.each([
+  ['old', ['etc/userdb/ann.user']],
+  ['new', ['etc/userdb/ann.user', 'usr/lib/farm/farm-agent.mjs']],
+])('a running root in RAM of the %s image follows %j', (image, followed) => {
+  const body = { kind: 'bytes', bytes: Buffer.alloc(0) } as const;
+  const overlay = ['etc/userdb/ann.user', 'usr/lib/farm/farm-agent.mjs'].map((path) => ({
+    path,
+    mode: 0o644,
+    uid: 0,
+    gid: 0,
+    size: 0,
+    body,
+  }));
+  const images = new Images(directory, overlay);
+  const key = Buffer.alloc(32);
+  const parts = {
+    images,
+    live: { onPublish: () => {}, published: { farm } },
+    bootTracker: { sessions: { keysOf: () => [key] } },
+    clock: Date,
+  };
+  const request = encryptMessage(key, {
+    version: images.current(image) ?? '',
+    digest: '0'.repeat(64),
+    notes: { kept: [], replaced: [] },
+  });
+  const node = farm.nodes[1] ?? expect.fail('n2 is missing');
+  const reply = new RamRoots(parts as never).answer({ body: Buffer.from(request) } as never, node);
+  const { listing }: OverlayReply = JSON.parse(
+    decryptMessage(key, reply.kind === 'text' ? reply.text : '', request) ?? '',
+  );
+  expect(listing?.entries.filter(({ kind }) => kind === 'file').map(({ path }) => path)).toEqual(followed);
 });
 
 it('doctor and the status name the command, and the nodes without an agent', () => {

@@ -13,7 +13,9 @@ it('farm unit --install runs the queue on a fresh Debian 13, and systemd restart
   const images = join(makeBatchFarm('batch-service'), 'images/debian-13');
   const { run, srv, end } = await startFreshServer({ systemd: true });
   onTestFinished(end);
-  execFileSync(process.execPath, [join(top, 'scripts/package-deb.mjs'), '--without-node', '--out', srv], { stdio: 'pipe' });
+  execFileSync(process.execPath, [join(top, 'scripts/package-deb.mjs'), '--without-node', '--out', srv], {
+    stdio: 'pipe',
+  });
   await run(`dpkg -i farm_*.deb; until [ -S /run/systemd/private ]; do sleep 0.1; done; systemctl is-system-running --wait || true
     ip link add eth1 up type veth peer name pc; ip link set pc up; ip address add 10.11.0.1/24 dev eth1
     farm init room --no-sealed --interface eth1 < /dev/null; echo 'batch: slurm' >> room/farm.yaml; farm -C room add-node 52:54:00:12:34:56`);

@@ -14,7 +14,9 @@ it.each([
   async ({ prepareHome }) => {
     const { run, srv, end } = await startFreshServer({ systemd: true });
     onTestFinished(end);
-    execFileSync(process.execPath, [join(top, 'scripts/package-deb.mjs'), '--without-node', '--out', srv], { stdio: 'pipe' });
+    execFileSync(process.execPath, [join(top, 'scripts/package-deb.mjs'), '--without-node', '--out', srv], {
+      stdio: 'pipe',
+    });
     await run(/* sh */ `
     dpkg -i farm_*.deb
     until [ -S /run/systemd/private ]; do sleep 0.1; done

@@ -45,7 +45,9 @@ export function packProgram(): string | undefined {
 export async function writeBootPack(building: string, signal: AbortSignal): Promise<void> {
   const rootDirectory = join(building, 'root');
   const entries = parseMtree(readFileSync(join(building, 'root.mtree')));
-  const files = filesReadAtBoot(entries, rootDirectory).slice(0, maxFiles).map((file) => ({ ...file, gap: gapOf(rootDirectory, file) }));
+  const files = filesReadAtBoot(entries, rootDirectory)
+    .slice(0, maxFiles)
+    .map((file) => ({ ...file, gap: gapOf(rootDirectory, file) }));
   if (files.length === 0) return;
   const base = imageBase(building, rootDirectory, entries);
   const index = files.map(({ path, gap }) => {

@@ -2,7 +2,15 @@
 
 const magic = '\x7fELF\x02\x01';
 export const segmentTypes = { load: 1, dynamic: 2, interpreter: 3 } as const;
-export const dynamicTags = { needed: 1, stringTable: 5, symbolTable: 6, stringBytes: 10, rpath: 15, debug: 21, runpath: 29 } as const;
+export const dynamicTags = {
+  needed: 1,
+  stringTable: 5,
+  symbolTable: 6,
+  stringBytes: 10,
+  rpath: 15,
+  debug: 21,
+  runpath: 29,
+} as const;
 const programHeaderBytes = 56;
 export const dynamicEntryBytes = 16;
 /** The sizes come from the file, which may be damaged. */

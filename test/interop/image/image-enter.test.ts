@@ -1,10 +1,11 @@
-// Tests farm image shell and exec with real mounts. Images must survive full or read-only disks, wrong owners and
+// Tests farm image shell, exec and update with real mounts. Images must survive full or read-only disks, wrong owners and
 // kills.
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import {
   chmodSync,
   chownSync,
+  cpSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -19,10 +20,18 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { zstdCompressSync } from 'node:zlib';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { unpackInitramfs } from '../../../src/image/boot/initramfs-compression.ts';
-import { cpioFile } from '../../../src/image/formats/cpio.ts';
-import { parseMtree } from '../../../src/image/formats/mtree.ts';
+import { finalizeImage } from '../../../src/image/build/finalize.ts';
+import { cpioFile, decodeCpio, encodeCpio } from '../../../src/image/formats/cpio.ts';
+import { formatMtree, parseMtree } from '../../../src/image/formats/mtree.ts';
+import { manifestFormat } from '../../../src/image/manifest.ts';
+import { openBuildDirectory } from '../../../src/image/publish.ts';
+import { readRoot, rootSource } from '../../../src/image/root/root-source.ts';
+import { RootWriter } from '../../../src/image/root/root-writer.ts';
+import { packSplitRoot } from '../../../src/image/root/split-root.ts';
+import { unpack } from '../../../src/image/root/unpack-root.ts';
 import { verifyVersion } from '../../../src/image/verify.ts';
 import { makeImage } from '../../support/made-image.ts';
 import { makeTinyRoot } from '../../support/tiny-root.ts';
@@ -116,6 +125,60 @@ afterAll(() => {
 });
 beforeEach(() => {
   if (current() !== first) run(['image', 'use', `tiny/${first}`]);
+});
+
+describe('farm image update', () => {
+  const file = (path: string): string => join(images, 'tiny/current', path);
+  const manifest = () => JSON.parse(readFileSync(file('manifest.json'), 'utf8'));
+  const inInitramfs = async (path: string) => cpioFile(await unpackInitramfs(file('initramfs'), {}), path);
+
+  /** Makes a current version whose manifest and init are as an older farm's. It can lack the modules in its root. */
+  async function makeOutdated(hasModules: boolean): Promise<string> {
+    const building = openBuildDirectory(join(images, 'tiny'));
+    const signal = AbortSignal.timeout(60_000);
+    const root = new RootWriter(join(building, 'root'));
+    const route = (path: string) => (hasModules || !path.includes('lib/modules/') ? { writer: root, path } : undefined);
+    const { attributes } = await readRoot(rootSource(join(top, 'root')), [], signal, (tar) =>
+      unpack(tar, { route, onEntry: () => {} }),
+    );
+    const entries = root.finish();
+    writeFileSync(join(building, 'root.mtree'), formatMtree(entries));
+    await packSplitRoot({
+      entries,
+      attributes,
+      rootDirectory: join(building, 'root'),
+      building,
+      epoch: 0,
+      onProgress: () => {},
+      signal,
+    });
+    for (const name of ['kernel', 'kernel.nbi', 'loaders'])
+      cpSync(file(name), join(building, name), { recursive: true });
+    const files = decodeCpio(await unpackInitramfs(file('initramfs'), {})).filter(({ path }) => path !== 'init');
+    writeFileSync(join(building, 'initramfs'), zstdCompressSync(encodeCpio(files, 0)));
+    const about = { ...manifest(), format: 1, initramfs: { modules: 1, unpackedBytes: 1 } };
+    return (await finalizeImage(building, join(images, 'tiny'), about, undefined, signal)).version;
+  }
+
+  it.each([true, false])(
+    "gives an outdated image today's initramfs, with modules in its root: %s",
+    async (hasModules) => {
+      const old = await makeOutdated(hasModules);
+      expect(run(['image', 'update'])).toMatchObject({ status: 0, stdout: expect.stringContaining(`based on ${old}`) });
+      expect(manifest()).toMatchObject({ format: manifestFormat, from: old });
+      expect(paths(current())).toEqual(paths(old));
+      for (const path of ['init', 'lib/modules/6.1.0-1/kernel/fs/nfs.ko'])
+        expect(await inInitramfs(path)).toBeDefined();
+      expect(readlinkSync(join(images, 'tiny/previous'))).toBe(old);
+      expect(run(['image', 'update']).stdout).toBe('no image is outdated\n');
+      expect(run(['image', 'update', 'tiny']).stdout).toContain('is up to date');
+      expectWhole();
+      const updated = current();
+      run(['image', 'use', `tiny/${first}`]);
+      // The file system is small.
+      for (const version of [old, updated]) rmSync(join(images, 'tiny', version), { recursive: true });
+    },
+  );
 });
 
 describe('an installer in an image', () => {

@@ -9,9 +9,9 @@ import { koffiForNodes } from '../../../src/base/installed/koffi.ts';
 import { runtimePrograms } from '../../../src/base/installed/runtime.ts';
 import { agentDirectory, nativeDirectory, version } from '../../../src/cli/package.ts';
 import { writeBootPack } from '../../../src/image/boot/boot-pack.ts';
-import { formatMtree } from '../../../src/image/formats/mtree.ts';
 import { findNode } from '../../../src/image/distros/nodejs.ts';
 import { addRuntime } from '../../../src/image/distros/runtime.ts';
+import { formatMtree } from '../../../src/image/formats/mtree.ts';
 import { RootWriter } from '../../../src/image/root/root-writer.ts';
 
 const top = mkdtempSync(join(tmpdir(), 'farm-nodejs-'));
@@ -47,8 +47,16 @@ it("the boot pack has all of it but a gap, which lies in ICU's data", { timeout:
   const [, , offset = 0, bytes = 0] = lines[0]?.split(' ').map(Number) ?? [];
   const program = readFileSync(`${root}${runtimePrograms}/node`);
   const expected = Buffer.concat([program.subarray(0, offset), program.subarray(offset + bytes)]);
-  expect(pack.subarray(pack.indexOf('\n\n') + 2).subarray(0, expected.length).equals(expected)).toBe(true);
-  const symbols = execFileSync('readelf', ['-W', '--dyn-syms', process.execPath], { encoding: 'utf8', maxBuffer: 1 << 26 });
+  expect(
+    pack
+      .subarray(pack.indexOf('\n\n') + 2)
+      .subarray(0, expected.length)
+      .equals(expected),
+  ).toBe(true);
+  const symbols = execFileSync('readelf', ['-W', '--dyn-syms', process.execPath], {
+    encoding: 'utf8',
+    maxBuffer: 1 << 26,
+  });
   const [, address = '', size = ''] = /(\w+) +(\w+) OBJECT .* icudt\d+_dat$/m.exec(symbols) ?? [];
   expect(offset).toBeGreaterThanOrEqual(Number(`0x${address}`));
   expect(offset + bytes).toBeLessThanOrEqual(Number(`0x${address}`) + Number(size));
