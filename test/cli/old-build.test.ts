@@ -59,7 +59,6 @@ it('refuses an old Node.js', () => {
 
 it('refuses a Node.js without Temporal', () => {
   write('lacking.cjs', 'delete globalThis.Temporal;');
-  write('dist/cli/version', '2.0.0');
   expect(run('--require', join(clone, 'lacking.cjs'), join(clone, 'bin/farm'))).toEqual({
     status: 2,
     stdout: '',
