@@ -35,7 +35,7 @@ parse_ram_root() {
     root_name=$url
 }
 
-# Checks that RAM holds the root plus 128 MB for systemd and the agent.
+# Checks that RAM holds the root plus 120 MB for systemd and the agent.
 enough_memory() {
     total=0
     free=0
@@ -47,7 +47,7 @@ enough_memory() {
     done </proc/meminfo
     # switch_root frees the initramfs.
     free=$((free + $(du -xsk / 2>/dev/null | cut -f 1) / 1000))
-    needed=$(((bytes + 999999) / 1000000 + 128))
+    needed=$(((bytes + 999999) / 1000000 + 120))
     [ "$free" -ge "$needed" ] || version_failure "the root in memory needs $needed MB, and $free of this machine's $total MB are free"
 }
 
