@@ -165,7 +165,9 @@ describe('farm image update', () => {
     async (hasModules) => {
       const old = await makeOutdated(hasModules);
       expect(run(['image', 'update'])).toMatchObject({ status: 0, stdout: expect.stringContaining(`based on ${old}`) });
-      expect(manifest()).toMatchObject({ format: manifestFormat, from: old });
+      expect(manifest().format).toBe(manifestFormat);
+      // With its modules, the root is that of the import, and so is the result.
+      expect(current() === first).toBe(hasModules);
       expect(paths(current())).toEqual(paths(old));
       for (const path of ['init', 'lib/modules/6.1.0-1/kernel/fs/nfs.ko'])
         expect(await inInitramfs(path)).toBeDefined();
@@ -176,7 +178,8 @@ describe('farm image update', () => {
       const updated = current();
       run(['image', 'use', `tiny/${first}`]);
       // The file system is small.
-      for (const version of [old, updated]) rmSync(join(images, 'tiny', version), { recursive: true });
+      for (const version of hasModules ? [old] : [old, updated])
+        rmSync(join(images, 'tiny', version), { recursive: true });
     },
   );
 });
