@@ -67,12 +67,13 @@ export function convertTree(tree: string, node: string, bases: TreeBases): void 
   // If 0.5.0 or 0.6.0 found nothing to add, it gave the number only to a later line.
   if (start !== undefined && start.format === undefined)
     state = runToCompletion(completed(tree, state, start, bases(node, start.version)));
-  const { atime, mtime } = statSync(journal);
+  const { atimeMs, mtimeMs } = statSync(journal);
   rmSync(join(tree, keptJournal), { force: true });
   linkSync(journal, join(tree, keptJournal));
   syncDirectory(tree);
   replaceFile(journal, Buffer.concat(Array.from(snapshot(state), (changes) => Buffer.from(encodeEntry(changes)))));
-  utimesSync(journal, atime, mtime); // `farm private list` shows it as the node's last change
+  // `farm private list` shows this time as the node's last change.
+  utimesSync(journal, atimeMs / 1000, mtimeMs / 1000);
 }
 
 function* completed(tree: string, stored: PrivateState, start: Start, bases: Bases): Steps<PrivateState> {
