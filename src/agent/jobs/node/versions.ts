@@ -6,7 +6,7 @@ import type { Versions } from '../../../cluster/messages/job-metadata.ts';
 import { readKernelFile } from '../../machine/kernel-counters.ts';
 
 /** Version of the format of a dump. Checkpoints store it, so a change invalidates them all. */
-const jobProtocol = '0.1.0';
+const jobProtocol = '0.1.0'; // a stored value
 
 /** Returns why `here` cannot restore a job dumped at `there`, or undefined. */
 export function versionMismatch(here: Versions, there: Versions): string | undefined {
