@@ -221,12 +221,12 @@ function flagBits(flags: AdminFlags): number {
 }
 
 /** The 64 combinations, made once each. */
-const flagsByBits = new Map<number, AdminFlags>();
+const flagsByBits: AdminFlags[] = [];
 
 function flagsOf(bits: number): AdminFlags {
-  return flagsByBits.getOrInsertComputed(bits & ~(lendsBit | measuredBit), () =>
-    flagsWhere((name) => (bits & (1 << flagNames.indexOf(name))) !== 0),
-  );
+  const index = bits & ~(lendsBit | measuredBit);
+  flagsByBits[index] ??= flagsWhere((name) => (bits & (1 << flagNames.indexOf(name))) !== 0);
+  return flagsByBits[index];
 }
 
 /** Builds flags from a predicate. */
