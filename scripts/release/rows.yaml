@@ -64,7 +64,7 @@ test/long/other-roots.test.ts: { load: multi, estimated: 20 }
 test/long/own-system.test.ts: { load: light, measured: 10.7 }
 test/long/page.test.ts: { load: multi, measured: 2.7, shares: saved-nodes }
 test/long/power-cuts.test.ts: { load: alone, measured: 8 }
-test/long/quick-start.test.ts: { load: single, measured: 38 }
+test/long/quick-start.test.ts: { load: single, estimated: 46 }
 test/long/rack.test.ts: { load: multi, measured: 18 }
 test/long/real-pcs.test.ts: { load: single, measured: 20.9 }
 test/long/router-loaders.test.ts: { load: single, measured: 1.5 }
