@@ -124,7 +124,6 @@ exitIfFailed();
 if (wanted.includes('unit')) await vitest('unit', '--maxWorkers', '2');
 exitIfFailed();
 const released = [
-  'interface/check.sh',
   '306e3e85/check.sh',
   '4bc30d9d/check.sh',
   'c195cb62/check.sh',

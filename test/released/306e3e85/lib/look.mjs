@@ -7,7 +7,6 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { ask, parsed, request, until } from '../../50022bf/lib/room.mjs';
 import { enterSite, put, sh, site } from '../../c195cb62/lib/site.mjs';
-import { visit } from '../../interface/lib/commands.mjs';
 import { addMachine, Farm, nfs } from '../../lib/world.mjs';
 import { addMachines, boot, currentVersion, failTrial, menuVersion, nodesOf } from './nodes.mjs';
 
@@ -47,20 +46,9 @@ async function served(...looks) {
   await farm.stop();
 }
 
-// --- What 306e3e85 added to the interface.
+// --- Samples of what 306e3e85 added to the interface. interface.mjs has the lists.
 
 async function lookAtCommands() {
-  const changed = 'docs,man,report,rollout,power,init,unit,lab up,node import,node export,private revert,private undo';
-  // An unknown command gets the help of the one above it, in which `visit` would find no end.
-  const names = [...changed.split(','), ...['build', 'import', 'shell', 'exec'].map((name) => `image ${name}`)];
-  const exists = (name) => farm.ask(...name.split(' '), '--help').out.startsWith(`Usage: farm ${name}`);
-  const lines = [];
-  for (const name of names.filter(exists)) lines.push(...(await visit(name.split(' '))));
-  said.commands = lines.map((line) => line.replace(/ (<[^>]*>|\[[^\]]*\])$/, ' VALUE'));
-
-  const script = 'cd "$1" && find bin dist -type f ! -name "*.map" -print0 | xargs -0 cat';
-  const program = execFileSync('sh', ['-ec', script, 'sh', checkout], { encoding: 'latin1', maxBuffer: 2 ** 30 });
-  said['error codes and events'] = [...new Set(program.match(/(?<=["'`])[a-z-]+\.[a-z.-]+(?=["'`])/g))];
   // The first line of users' files names these.
   said.schemas = ['farm', 'recipe'].filter((name) => existsSync(join(checkout, `dist/schemas/${name}.json`)));
 
@@ -318,7 +306,7 @@ async function lookAtRoom() {
   );
 }
 
-async function lookAtInterface() {
+async function lookAtSamples() {
   // With a recipe, only the stored record tells that the last weekly rebuild has failed for lack of one.
   put(`${site}/farm/shop.yaml`, 'from: minimal\n');
   const findings = parsed((await ask(farm, ['doctor', '--json'])).out);
@@ -331,7 +319,7 @@ async function lookAtInterface() {
 
 try {
   enterSite(join(top, part), checkout);
-  await { interface: lookAtInterface, trees: lookAtTrees, room: lookAtRoom }[part]();
+  await { samples: lookAtSamples, trees: lookAtTrees, room: lookAtRoom }[part]();
   said.finished = true;
 } catch (error) {
   console.log(`${part}: it cannot go on\n    ${error.message.trim().split('\n').slice(0, 3).join('\n    ')}`);

@@ -1,14 +1,11 @@
 // Asks a farm about one part of the fixture, and writes the answers to TOP/said/PART.json. It keeps values and codes,
 // never messages.
 //   node look.mjs CHECKOUT TOP PART    under isolated.sh, with the fixture in TOP/PART
-import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { apiLines } from '../../50022bf/lib/json-lines.mjs';
 import { ask, parsed, read, report, request, until } from '../../50022bf/lib/room.mjs';
 import { call } from '../../75124a71/lib/pc.mjs';
 import { enterSite, put, sh, site } from '../../c195cb62/lib/site.mjs';
-import { visit } from '../../interface/lib/commands.mjs';
 import { Farm, nfs, on, server } from '../../lib/world.mjs';
 import { boot, currentVersion, lock } from './nodes.mjs';
 
@@ -60,19 +57,8 @@ async function served(...looks) {
 }
 
 async function lookAtInterface() {
-  const changed = ['private', 'init', 'unit', 'image kit', 'image import', 'node set', 'node remove', 'node import'];
-  const lines = [];
-  // An unknown command gets the help of the one above it, in which `visit` would find no end.
-  const exists = (name) => farm.ask(...name.split(' '), '--help').out.startsWith(`Usage: farm ${name}`);
-  for (const name of [...changed, 'user erase', 'user undo', 'user undo-year'].filter(exists))
-    lines.push(...(await visit(name.split(' '))));
-  said.commands = lines.map((line) => line.replace(/ (<[^>]*>|\[[^\]]*\])$/, ' VALUE'));
   // Installed units call it, but the help does not list it.
-  said['farm nfsd'] = exists('nfsd');
-
-  const script = 'cd "$1" && find bin dist -type f ! -name "*.map" -print0 | xargs -0 cat';
-  const program = execFileSync('sh', ['-ec', script, 'sh', checkout], { encoding: 'latin1', maxBuffer: 2 ** 30 });
-  said['error codes and events'] = [...new Set(program.match(/(?<=["'`])[a-z]+\.[a-z.-]+(?=["'`])/g))];
+  said['farm nfsd'] = farm.ask('nfsd', '--help').out.startsWith('Usage: farm nfsd');
 
   const networks = { main: { interface: 'farm0', address: '10.11.0.1/24' } };
   put(yaml, JSON.stringify({ name: 'lab', networks, ...JSON.parse(sample('farm-yaml.json')) }));
@@ -156,7 +142,6 @@ async function lookAtServices() {
   for (const path of ['/etc/subuid', '/etc/subgid', '/etc/values']) said[path] = String(files[path]).match(/.+/g);
   said['mount of nfsd'] = String(files['/etc/fstab']).match(/\S+ \/srv\/fast nfs|vers=4\.2|port=2050/g);
   said["farm's own server leaves it"] = nfs('n1', [{ deed: 'mount', path: '/srv/fast' }])[0] !== 'done';
-  said.openapi = apiLines((await request('/api/v1/openapi.json')).body);
 
   const lackingDevices = [{ kind: 'network', id: '10ec:8127', driver: 'r8169', firmware: 'rtl_nic/rtl8127a-1.fw' }];
   await report(farm, 'laptop', { id: 4, seen: [], missingMounts: ['/home'], lackingDevices, lacksCriu: true });

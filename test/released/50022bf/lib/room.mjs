@@ -164,7 +164,7 @@ export function send(name, calls) {
  */
 export async function startSshd(place) {
   mkdirSync(place);
-  const [key, allowed] = Object.values(read('n1', ['/etc/ssh/ssh_host_ed25519_key', '/root/.ssh/authorized_keys']));
+  const [key, allowed] = Object.values(read('n1', ['/etc/ssh/ssh_host_ed25519_key', '/etc/ssh/farm_authorized_keys']));
   writeFileSync(join(place, 'key'), String(key), { mode: 0o600 });
   writeFileSync(join(place, 'allowed'), String(allowed));
   const settings = [

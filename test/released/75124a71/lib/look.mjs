@@ -4,9 +4,8 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, readlinkSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { apiLines, keyLines } from '../../50022bf/lib/json-lines.mjs';
-import { ask, makeRoom, parsed, read, request, run, until } from '../../50022bf/lib/room.mjs';
-import { visit } from '../../interface/lib/commands.mjs';
+import { ask, makeRoom, parsed, read, request, until } from '../../50022bf/lib/room.mjs';
+import { keyLines } from '../../lib/json-lines.mjs';
 import { takeUpgradeStep } from '../../lib/upgrade-step.mjs';
 import { Farm, machines, nfs, on, server } from '../../lib/world.mjs';
 import { askTunnel, call, openTunnel, registerBootKey, reportUp, sha256, tunnelServer } from './pc.mjs';
@@ -36,30 +35,6 @@ async function served(look) {
 }
 
 async function lookAtInterface() {
-  const changed = 'init,serve,demo,lab up,unit,backup,replace-keys,node enroll,user,standby'.split(',');
-  const lines = [];
-  for (const words of changed) lines.push(...(await visit(words.split(' '))));
-  said.commands = lines.map((line) => line.replace(/ (<[^>]*>|\[[^\]]*\])$/, ' VALUE'));
-
-  const script = 'cd "$1" && find bin dist -type f ! -name "*.map" -print0 | xargs -0 cat';
-  const program = execFileSync('sh', ['-ec', script, 'sh', checkout], { encoding: 'latin1', maxBuffer: 2 ** 30 });
-  said['error codes and events'] = [...new Set(program.match(/(?<=["'`])[a-z]+\.[a-z.-]+(?=["'`])/g))];
-
-  await command('render n1 --out rendered');
-  execFileSync('find', [
-    own('rendered/usr'),
-    '-type',
-    'f',
-    '-name',
-    'mosrun*',
-    '-exec',
-    'cp',
-    '{}',
-    own('mosrun'),
-    ';',
-  ]);
-  said['mosrun --help'] = (await run(own('mosrun'), ['--help'])).out.match(/--self-contained/g);
-
   const namesake = 'Surname,Forename,Class\nOkafor,Nia,5c\nNew,Pat,5c\n';
   await command('user import - --json', { input: namesake });
   await command('user import - --match 2=new --must-change --json', { input: namesake, pick: keysOnly });
@@ -139,7 +114,6 @@ async function lookAsTeacher() {
     const json = answer.status === 200 ? pick(answer.body) : answer.body.error?.code;
     said[`${method} ${path} as ${token}`] = { status: answer.status, json };
   };
-  said.openapi = apiLines((await request('/api/v1/openapi.json')).body);
   await api('/session');
   await api('/session', { token: 'nobody', body: { user: 'bhart', password: known.password } });
   await api('/images');

@@ -3,13 +3,12 @@
 //   node look.mjs CHECKOUT TOP PART    under isolated.sh, with the fixture in TOP/PART
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { apiLines, keyLines } from '../../50022bf/lib/json-lines.mjs';
 import { ask, parsed, report, request, run, until } from '../../50022bf/lib/room.mjs';
 import { call } from '../../75124a71/lib/pc.mjs';
-import { visit } from '../../interface/lib/commands.mjs';
-import { env, Farm, nfs, server } from '../../lib/world.mjs';
+import { keyLines } from '../../lib/json-lines.mjs';
+import { Farm, nfs, server } from '../../lib/world.mjs';
 import { asKernel, enterSite, put, sh, site } from './site.mjs';
 
 const [checkout, top, part] = process.argv.slice(2);
@@ -41,16 +40,6 @@ async function served(...looks) {
 }
 
 async function lookAtInterface() {
-  const ofUser = 'import hand-out handouts undo imports erase'.split(' ').map((name) => `user ${name}`);
-  const lines = [];
-  for (const words of ['console', 'image exec', 'image shell', 'lab up', 'log', ...ofUser])
-    lines.push(...(await visit(words.split(' '))));
-  said.commands = lines.map((line) => line.replace(/ (<[^>]*>|\[[^\]]*\])$/, ' VALUE'));
-
-  const script = 'cd "$1" && find bin dist -type f ! -name "*.map" -print0 | xargs -0 cat';
-  const program = execFileSync('sh', ['-ec', script, 'sh', checkout], { encoding: 'latin1', maxBuffer: 2 ** 30 });
-  said['error codes and events'] = [...new Set(program.match(/(?<=["'`])[a-z]+\.[a-z.-]+(?=["'`])/g))];
-
   execFileSync('cp', ['-r', beside('../samples'), site]);
   sh('mv stopped farm');
   await command('user usage --json', { note: ', without the disk' });
@@ -74,16 +63,6 @@ async function lookAtInterface() {
   said['templates for each'] = readdirSync(`${site}/n1/etc/each`);
   said.fstab = textOf(site, 'n1/etc/fstab').match(/^\S+ \/(data|work|own) \S+/gm);
   said['labels of partitions'] = [...new Set(textOf(site, 'n1/usr/bin/farm-disk').match(/farm-(scratch|swap)\b/g))];
-
-  const options = {
-    env: { PATH: `${dirname(process.execPath)}:${env.PATH}`, FARM_HPC: beside('../../interface/hpc') },
-  };
-  const tool = (name, ...args) => run(`${site}/n1/usr/bin/${name}`, args, options);
-  const words = { mosrun: /--wide/, mps: /--protection/, 'farm-disk': /start|wipe|--yes/ };
-  for (const [name, pattern] of Object.entries(words))
-    said[`${name} --help`] = [...new Set((await tool(name, '--help')).out.match(new RegExp(pattern, 'g')))];
-  for (const option of ['--parallel', '--mpi', '--distcc', '--count'])
-    said[`idle-nodes ${option}`] = (await tool('idle-nodes', option)).out;
 }
 
 /** Uses the files that n1 has open, before anything is mounted, and again after new files have taken numbers. */
@@ -143,9 +122,6 @@ async function lookAtServices() {
   const log = await command('log n1 --messages');
   said['log of n1'] = { marks: marks(log), first: /.*stored-1 /.exec(log)?.[0] };
 
-  said.openapi = apiLines((await request('/api/v1/openapi.json')).body);
-  const metrics = String((await request('/metrics', { token })).body).replace(/="[^"]*"/g, '');
-  said.metrics = [...new Set(metrics.match(/(?<=^# TYPE )farm_(disk|nfs)_.*|^farm_disk_(?!busy)\S+/gm))];
   await report(farm, 'n1', { image: 'school/000000000000' });
   const { trust, nodes } = (await request('/status')).body;
   said.status = { trust, nextImage: nodes[0].nextImage, image: nodes[0].agent?.image };
