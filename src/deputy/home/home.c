@@ -45,9 +45,9 @@ static bool take_request(Request *request) {
   FILE *file = fopen("request", "re");
   if (file == NULL) return false;
   unsigned wanted = 0;
-  int count = fscanf(file, "%u %u %d %15s %d %128s %ld %u %u", &request->is_trial, &request->avoids_locks,
-                     &request->attempt, request->address, &request->port, request->key, &request->away_ms, &wanted,
-                     &request->is_asked);
+  int count =
+      fscanf(file, "%u %u %d %15s %d %128s %ld %u %u", &request->is_trial, &request->avoids_locks, &request->attempt,
+             request->address, &request->port, request->key, &request->away_ms, &wanted, &request->is_asked);
   read_common_directories(file);
   fclose(file);
   unlink("request");

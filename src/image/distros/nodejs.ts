@@ -74,7 +74,7 @@ export function nodeObstacle({ arch, hasTemporal, libraries }: NodeBuild): strin
 }
 
 /** Describes the Node.js that runs farm, whose file is `program`. */
-function runningBuild(program: Buffer): NodeBuild {
+export function runningBuild(program: Buffer): NodeBuild {
   return { arch: process.arch, hasTemporal: 'Temporal' in globalThis, libraries: neededLibraries(readerOf(program)) };
 }
 
