@@ -61,6 +61,13 @@ require = (name) => ${JSON.stringify(rareModules)}.includes(name)
 const bundleUrl = require('node:url').pathToFileURL(__filename).href;`,
   },
   entryPoints: [join(top, 'src/agent/mfs/thread-main.ts')],
+  outfile: join(top, 'dist/agent/farm-mfs.cjs'),
+});
+await build({
+  ...common,
+  format: 'cjs',
+  target: 'node18',
+  entryPoints: [join(top, 'src/migrations/files-relay.ts')],
   outfile: join(top, 'dist/agent/farm-files.cjs'),
 });
 copyFileSync(join(top, 'src/agent/tools/mosrun'), join(top, 'dist/agent/mosrun'));

@@ -43,7 +43,7 @@ export function programFiles(): readonly OverlayFile[] {
       };
     });
   const names = [...links('start', toolNames), ...links('mosrun', mosrunNames)];
-  const scripts = ['farm-agent.mjs', 'farm-files.cjs', 'farm-tools.mjs', 'mosrun'];
+  const scripts = ['farm-agent.mjs', 'farm-files.cjs', 'farm-mfs.cjs', 'farm-tools.mjs', 'mosrun'];
   const compiled = [deputyName, criuLibraryName].filter((name) => existsSync(join(agentDirectory, name)));
   const programs = [
     ...[...scripts, ...compiled].map((name) => bundled(agentDirectory, name)),

@@ -23,7 +23,7 @@ import { now, type Part, type Wiring } from '../wiring.ts';
 import type { Member } from './cluster.ts';
 
 /** Beside the agent's own file. */
-const filesThreadScript = 'farm-files.cjs';
+const filesThreadScript = 'farm-mfs.cjs';
 
 /** The services that have started, in that order. They are closed in the opposite one. */
 type Running = { close(): unknown }[];

@@ -73,6 +73,7 @@ describe('installed by npm', () => {
       'agent/farm-criu.so',
       'agent/farm-deputy',
       'agent/farm-files.cjs',
+      'agent/farm-mfs.cjs',
       'agent/farm-tools.mjs',
       'agent/mosrun',
       'cli/main.js',
