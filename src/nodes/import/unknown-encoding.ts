@@ -11,6 +11,7 @@ export interface Decoding {
   readonly encoding?: string | undefined;
   /** Returns the user's command with `--encoding`. */
   readonly commandWith?: (encoding: string) => string;
+  /** For a list whose fields are known. Without it, `censorByWords` applies. */
   readonly censor?: Censor;
 }
 
@@ -24,15 +25,22 @@ const maxShownLength = 100;
 const noLetter = /[\ufffd\x80-\x9f\p{Co}]/u;
 const secretWord = /pass|pw|secret|key|psk|token|auth|kennwort|wachtwoord|contrase|senha|has.o|heslo/i;
 
-/** Hides a line that names a secret, and all below such a heading. An element of XML has its name in its own line. */
+/** A word that shows the encoding, and has neither the digits nor the signs of a password. */
+const accentedWord = /^(?=.*\P{ASCII})[a-zA-Z\P{ASCII}-]+$/u;
+
+/**
+ * Leaves only the accented words of a line whose fields are unknown. Hides all of a line that names a secret, or is below
+ * such a heading. An element of XML has its name in its own line.
+ */
 export function censorByWords(line: string, top: readonly string[]): string {
   const context = /^\s*<\w/.test(line) ? [line] : [...top, line];
-  return context.some((each) => secretWord.test(each)) ? '' : line;
+  if (context.some((each) => secretWord.test(each))) return '';
+  return line.replace(/[^ \t,;|"'<>=]+/g, (word) => (accentedWord.test(word) ? word : '...'));
 }
 
 /** Returns `import.encoding`. */
 export function unknownEncodingError(bytes: Buffer, source: string, decoding: Decoding): FarmError {
-  const { censor = censorByWords, commandWith = (encoding) => `--encoding ${encoding}` } = decoding;
+  const { censor, commandWith = (encoding) => `--encoding ${encoding}` } = decoding;
   const lines = byteLines(bytes);
   const foreign = lines
     .keys()
@@ -44,8 +52,11 @@ export function unknownEncodingError(bytes: Buffer, source: string, decoding: De
   const readingsOf = (index: number) =>
     encodings
       .map((encoding) => {
-        const read = (line = ''): string => decode(Buffer.from(line, 'latin1'), encoding);
-        return { encoding, text: censor(read(lines[index]), lines.slice(0, Math.min(index, topLines)).map(read)) };
+        const read = (line: string): string => decode(Buffer.from(line, 'latin1'), encoding);
+        const line = lines[index] ?? '';
+        const top = lines.slice(0, Math.min(index, topLines));
+        // Words are chosen before decoding, since an encoding of two bytes can join one with the next.
+        return { encoding, text: censor ? censor(read(line), top.map(read)) : read(censorByWords(line, top)) };
       })
       .filter(({ text }) => /\P{ASCII}/u.test(text));
   const shown = foreign.find((index) => readingsOf(index).length > 0);

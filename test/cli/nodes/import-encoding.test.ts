@@ -12,9 +12,7 @@ it('the message has the line, and a command that runs as it is printed', () => {
   const options = { cwd: lab.path('.'), encoding: 'utf8' } as const;
   const { status, stderr } = spawnSync(command, ['node', 'import', '--only', 'k*', '--', "-Ann's PCs.csv"], options);
   expect(status).toBe(2);
-  expect(stderr).toMatch(
-    /ambiguous\n +line 2 is the first that is not ASCII\n.*\n +windows-1252 .* küche,020000000001\n/,
-  );
+  expect(stderr).toMatch(/ambiguous\n +line 2 is the first that is not ASCII\n.*\n +windows-1252 .* küche,\.\.\.\n/);
   expect(lab.nodes()).toEqual([]);
   spawnSync('sh', ['-c', stderr.trimEnd().split('\n').at(-1) ?? ''], options);
   expect(lab.nodes()).toEqual(['kuche 01 10.0.9.1']);
@@ -26,6 +24,16 @@ it.each([
   ['nodes:\n  pc1: { power: { password: top } } # B\xfcro\n'],
 ])('the password of %j is not shown', async (list) => {
   await expect(lab.take(bytes(list))).rejects.toThrow(/that line is not shown, since it may have a password$/);
+});
+
+it.each([
+  ['pc1;02:00:00:00:00:01;B\xfcro;ADMIN;Tr0ub4dor\n', '...;...;Büro;...;...'],
+  ['name,mac,room,bmc\npc1,020000000001,B\xfcro,Tr0ub\xe44dor\n', '...,...,Büro,...'],
+  ['020000000001|Caf\xe9|Troubador\n', '...|Café|...'],
+])('only the accented words of %j are shown, since no word names its password', async (list, shown) => {
+  const refusal = lab.take(bytes(list));
+  await expect(refusal).rejects.toThrow(shown);
+  await expect(refusal).rejects.not.toThrow(/Tr.ub|ADMIN/);
 });
 
 it('an included file needs the option too', async () => {
