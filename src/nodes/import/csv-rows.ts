@@ -1,5 +1,6 @@
 // Splits the text of a table into rows and cells (RFC 4180).
 import { CsvError, parse } from 'csv-parse/sync';
+import { noBreakSpace, withPlainSpaces } from '../../base/files/plain-spacing.ts';
 import { invalid } from './imported.ts';
 
 export interface Row {
@@ -17,8 +18,10 @@ export function csvRows(
   const bodyLines = body.split('\n');
   let line = index + 1;
   const quoteError = () => invalid(`${source}:${line}`, 'a quote is not closed, or is inside a word');
+  // The library takes only ASCII spaces after a closing quote.
+  const padding = new RegExp(`"(?: |${noBreakSpace.source})+(?=${RegExp.escape(separator)}|$)`, 'gm');
   try {
-    parse(body, {
+    parse(body.replace(padding, withPlainSpaces), {
       delimiter: separator,
       record_delimiter: ['\r\n', '\n'],
       trim: true,
