@@ -16,7 +16,7 @@ const programs = ['scripts', 'bench']
   .filter((path) => !/^export /m.test(readFileSync(join(top, path), 'utf8')));
 
 beforeAll(() => {
-  for (const folder of ['scripts', 'bench']) cpSync(join(top, folder), join(copy, folder), { recursive: true });
+  for (const folder of ['scripts', 'bench', 'src']) cpSync(join(top, folder), join(copy, folder), { recursive: true });
   mkdirSync(join(copy, 'node_modules'));
   for (const name of ['tftp-server', 'typescript', 'yaml'])
     symlinkSync(join(top, 'node_modules', name), join(copy, 'node_modules', name));
@@ -30,7 +30,7 @@ function run(path: string, ...args: readonly string[]) {
     encoding: 'utf8',
     timeout: 15_000,
   });
-  expect(readdirSync(copy).sort()).toEqual(['bench', 'node_modules', 'scripts']);
+  expect(readdirSync(copy).sort()).toEqual(['bench', 'node_modules', 'scripts', 'src']);
   return { status, stdout, stderr };
 }
 

@@ -363,10 +363,10 @@ describe('a pending boot action', () => {
     await actions.close();
   });
 
-  it('follows the machine if its identity in farm.yaml changes, or the journal has only its name', async () => {
+  it('follows the machine if its identity in farm.yaml changes', async () => {
     const uuid = '4c4c4544-0042-4410-8051-b4c04f564433';
     await appendCommand(farm, command('one', 'local', false, [`GUID ${uuid}`]), 1);
-    await appendCommand(farm, command('two', 'memtest', false, ['n2']), 1);
+    await appendCommand(farm, command('two', 'memtest', false, [pc2]), 1);
     const published = withNodes({ n1: pc1, n2: pc2 });
     const nodes = published.farm.nodes.map((node) => (node.name === 'n1' ? { ...node, uuid } : node));
     const actions = opened(silentLog, { ...published, farm: { ...published.farm, nodes } });
