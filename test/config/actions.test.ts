@@ -371,7 +371,7 @@ describe('a pending boot action', () => {
     const nodes = published.farm.nodes.map((node) => (node.name === 'n1' ? { ...node, uuid } : node));
     const actions = opened(silentLog, { ...published, farm: { ...published.farm, nodes } });
     expect([actions.current('n1', 2), actions.current('n2', 2)]).toEqual(['local', 'memtest']);
-    expect([...actions.all().keys()]).toEqual([pc1, pc2]);
+    expect([...actions.all().keys()].sort()).toEqual([pc1, pc2]);
     await actions.close();
   });
 
