@@ -8,7 +8,7 @@ import { commitChanges, prepareCommit } from '../../image/build/commit-changes.t
 import { openChroot, requireRoot } from '../../image/build/enter.ts';
 import { translateImageError } from '../../image/failure.ts';
 import { isOutdated } from '../../image/manifest.ts';
-import { openBuildDirectory, removeBuild } from '../../image/publish.ts';
+import { linkedVersion, openBuildDirectory, removeBuild } from '../../image/publish.ts';
 import { currentImages, findVersion, manifestOf, storedImages } from '../../image-store/stored-images.ts';
 import { moduleChoiceOf } from '../../migrations/old-manifests.ts';
 import { imageKeyFile } from '../../server/node-files.ts';
@@ -73,6 +73,7 @@ async function update(farm: string, reference: string, options: UpdateOptions, s
     // Look the version up again: it may have been removed before the lock was taken.
     const from = { version, directory, manifest: manifestOf(findVersion(farm, `${image}/${version}`)) };
     const inside = openChroot(image, directory, from.manifest.kernel.release, join(building, 'inside'));
+    const staged = linkedVersion(imageDirectory, 'staged');
     const updated = await commitChanges(
       {
         inside,
@@ -89,6 +90,11 @@ async function update(farm: string, reference: string, options: UpdateOptions, s
       // biome-ignore lint/plugin/recursiveDeletion: it is in a build directory, whose name and lock say whose it is
       () => removeBuild(inside.work),
     );
+    if (staged !== undefined && staged !== version && staged !== updated.version)
+      console.error(
+        `warning: ${image}/${staged} is no longer staged, and the new version lacks its changes\n` +
+          `  to stage them again, run: farm image update ${image}/${staged} --stage`,
+      );
     if (options.stage === true) return stagedNote(farm, image);
     if (updated.version === version) return `image ${image} ${version} is up to date`;
     return `image ${image} ${updated.version}, based on ${version}, is current; nodes get it at their next boot`;
