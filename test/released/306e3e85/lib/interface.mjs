@@ -108,6 +108,9 @@ async function tryTools() {
   farm.do('render', 'n1', '--out', `${site}/n1`);
   for (const path of sh('find n1/usr -depth -name "*[$]"').match(/.+/g) ?? [])
     renameSync(join(site, path), join(site, path.replace(/\$\$[^/]*$/, '')));
+  // The image has the Node.js on which they run.
+  put(`${site}/n1/usr/lib/farm/runtime/node/version`, process.version);
+  put(`${site}/n1/usr/lib/farm/runtime/bin/node`, `#!/bin/sh\nexec "${process.execPath}" "$@"\n`, 0o755);
   put(`${site}/good.map`, '1 10.11.0.11 3\n5 10.11.0.15 1\n');
   put(`${site}/others.map`, '1 10.99.0.11 3\n');
   on('n1', 'ip', 'addr', 'add', '10.11.0.11/32', 'dev', 'lo');
@@ -242,7 +245,7 @@ async function lookAtCalls() {
   cpSync(join(lists, 'samples'), site, { recursive: true });
   rmSync(`${site}/bin/ssh`); // n1 gets a real ssh server
   put(`${farm.directory}/overlays/reinstall`, '#!/bin/sh\n', 0o755);
-  sh('openssl genrsa -out farm/state/image-key 2048'); // as farm image build --sign leaves it
+  sh('openssl genrsa -out farm/state/image-key 3072'); // as farm image build --sign leaves it
   put(`${site}/wrong.map`, '1 10.99.0.1 3\n');
   put(`${site}/no.map`, 'this is no map\n');
   const [alone, served] = textOf(lists, 'calls.txt')
