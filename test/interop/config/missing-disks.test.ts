@@ -189,7 +189,7 @@ it.each([
   ['two', 'two is not mounted'],
   ['two/shared/home', 'two/shared/home is a mount point'],
 ])('a machine with %s in its fstab does not become a standby', (point, message) => {
-  const request = JSON.stringify({ step: 'prepare', password: 'x', term: 1, addresses: [], ageMs: 0 });
+  const request = JSON.stringify({ step: 'prepare', password: 'x', term: 1, syncs: 0, addresses: [], ageMs: 0 });
   const hideSystemd = 'mount -t tmpfs none /run; mount -t tmpfs none /etc/systemd';
   expect(run(`${hideSystemd}; echo '${request}' | farm -C two standby receive`, point)).toContain(message);
 });
