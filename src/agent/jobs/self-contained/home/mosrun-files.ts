@@ -35,12 +35,19 @@ function anyHasReader(directory: string, names: readonly string[]): boolean {
 }
 
 const drainPollMs = 50;
+/** The longest wait for mosrun to close the status FIFO. One that is stopped, as by Ctrl-Z, keeps it open. */
+const statusTimeoutMs = 2000;
 
 /** Waits, without a timeout, until the mosrun process has forwarded all of the previous agent's output. */
 export async function waitForMosrunDrain(directory: string, isCancelled: () => boolean): Promise<void> {
   const pause = () => delay(drainPollMs, undefined, { ref: false });
   while (anyHasReader(directory, ['out', 'err']) && !isCancelled()) await pause();
-  while (anyHasReader(directory, ['ret']) && !isCancelled()) await pause();
+  for (
+    let waited = 0;
+    waited < statusTimeoutMs && anyHasReader(directory, ['ret']) && !isCancelled();
+    waited += drainPollMs
+  )
+    await pause();
 }
 
 /**
