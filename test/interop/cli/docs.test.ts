@@ -19,6 +19,7 @@ const elsewhere: readonly (readonly [RegExp, string])[] = [
   [/^npm install/, 'changes this machine: test/machines/installs.test.ts'],
   [/^farm image build/, 'takes minutes: test/machines/image.test.ts; what goes on from it has a made one'],
   [/^farm image import/, 'needs a root: test/interop/image/image-import.test.ts'],
+  [/^farm image update/, 'needs a built image: test/long/upgrade.test.ts'],
   [/^farm rollout start/, 'needs a server and nodes: test/interop/features/rollout/rollout.test.ts'],
   [/^farm image kit/, 'needs a built image: test/long/other-roots.test.ts'],
   [/^npm run package/, 'needs the source tree: test/interop/cli/package-deb.test.ts, scripts/test-deb.mjs'],

@@ -127,6 +127,6 @@ it('gives the command that adds a boot pack to an old image', async () => {
     check: 'image debian-13',
     state: 'warn',
     says: expect.stringContaining('has no boot pack'),
-    remedy: expect.stringContaining('farm image build debian-13'),
+    remedy: expect.stringContaining('farm image update debian-13'),
   });
 });
