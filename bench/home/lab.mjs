@@ -37,7 +37,7 @@ const farmIn = (name, build) => ({
   start: [
     'cp -a /farm /srv/',
     makeHomes('/srv/farm/shared/home'),
-    `: >/farm.log; node ${build}/bin/farm -C /srv/farm serve --only nfs --log-format json >/farm.log 2>&1 & farm=$!`,
+    `: >/farm.log; /usr/lib/farm/runtime/bin/node ${build}/bin/farm -C /srv/farm serve --only nfs --log-format json >/farm.log 2>&1 & farm=$!`,
     'while kill -0 $farm && ! grep -q serve.ready /farm.log; do sleep 1; done; cat /farm.log; kill -0 $farm',
   ],
   stop: ['kill $farm; wait $farm; true'],

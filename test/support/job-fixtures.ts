@@ -35,7 +35,7 @@ const scenes: Readonly<Record<string, Partial<JobSpec> & { readonly args: readon
       '(while sleep 0.1; do echo tick; done) | { (sleep 1000 & sleep 1000) & n=0; while read -r t; do n=$((n+1)); echo $n; done; }',
     ],
   },
-  threads: { args: ['node', '-e', threads] },
+  threads: { args: [process.execPath, '-e', threads] },
   shared: { args: ['perl', '-e', shared] },
   files: {
     args: [

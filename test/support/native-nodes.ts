@@ -79,7 +79,7 @@ export interface NativeNodes {
   end(): Promise<void>;
 }
 
-const env = { PATH: '/tmp/bin:/usr/sbin:/usr/bin:/sbin:/bin', TERM: 'dumb', HOME: '/tmp' };
+const env = { PATH: '/tmp/bin:/usr/sbin:/usr/bin:/sbin:/bin:/usr/lib/farm/runtime/bin', TERM: 'dumb', HOME: '/tmp' };
 const enter = join(top, 'bench/migration/enter.sh');
 const commandScript = /* bash */ `#!/bin/bash
 exec 9<>/dev/tcp/127.0.0.1/7100
