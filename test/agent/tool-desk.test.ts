@@ -23,7 +23,7 @@ beforeEach(() => {
     join(place, 'start'),
     script
       .replaceAll('/run/farm-agent', place)
-      .replace('$runtime/bin/node', "'echo node'")
+      .replace('exec "$node"', 'exec echo node')
       .replace('$runtime/node/version', '/'),
     { mode: 0o755 },
   );
