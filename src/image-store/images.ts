@@ -23,7 +23,7 @@ import { manifestOf, storedVersion } from './stored-images.ts';
 /** An image name and version, such as `debian-13/4f2a90cc1b7e`. Private trees record it and nodes mount it. */
 export type ImageVersion = string;
 
-/** What an initramfs may lack, because of its kernel or a build without a compiler. */
+/** An ability that an initramfs may lack, because of its kernel or a build without a compiler. */
 export type InitramfsFeature = 'usesPeers' | 'opensTunnel' | 'makesBond';
 
 /** This pattern also prevents path traversal. */

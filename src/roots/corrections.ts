@@ -11,7 +11,7 @@ const cacheLifeMs = 120_000;
 
 type Occasion = Pick<EnforceOptions, 'isBoot' | 'bootChange'>;
 
-/** What a correction tells `farm serve`. */
+/** The calls from a correction to `farm serve`. */
 export interface CorrectionCalls {
   /** Asks it to render the overlays again. */
   readonly renderAgain: () => void;

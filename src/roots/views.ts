@@ -16,7 +16,7 @@ import type { CorrectionCalls } from './corrections.ts';
 import { OpenViews } from './open-views.ts';
 import { SharedTrees } from './shared-trees.ts';
 
-/** What an NFS process tells and asks `farm serve`. */
+/** The calls from an NFS process to `farm serve`. */
 export interface ServerCalls extends CorrectionCalls {
   /** Asks whether the node with this address runs, so that its mounts are no boots. */
   readonly hasRoot: (client: Ipv4) => Promise<boolean>;

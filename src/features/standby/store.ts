@@ -23,7 +23,7 @@ const readCopy = objectParser(() => ({
   time: integer,
   /** The term of the server that sent it. */
   term: integer,
-  /** That server's count of syncs, if it is known. */
+  /** The number of syncs that the sending server has made, if it is known. */
   syncs: optional(integer),
   /** This machine's own term, once a take-over has begun. */
   takenAs: optional(integer),

@@ -12,7 +12,7 @@ import type { Base } from '../../vfs/base.ts';
 import type { TagClient } from '../../vfs/tags/tags.ts';
 import type { StoredBase } from './infer-origins.ts';
 
-/** What the program adds to the farm's own overlay. */
+/** The built-in overlays, programs and accounts that farm adds to the administrator's overlay. */
 export type BuiltIn = Pick<LiveFarmOptions, 'builtinOverlays' | 'programFiles' | 'accounts'>;
 
 export interface Bases {

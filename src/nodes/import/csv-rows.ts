@@ -29,7 +29,7 @@ export function csvRows(
       // For `Robert "Bob" Smith`.
       relax_quotes: true,
       on_record(cells: string[], { lines }) {
-        // That option also lets a stray quote take all up to the next one, and then leaves it in the cell.
+        // With `relax_quotes`, a stray quote takes all text up to the next one, and stays in the cell.
         const isEscaped = () => bodyLines.slice(line - index - 1, lines).some((text) => text.includes('"""'));
         if (cells.some((cell) => cell.startsWith('"')) && !isEscaped()) throw quoteError();
         rows.push({ line, cells });

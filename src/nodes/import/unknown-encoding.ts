@@ -21,7 +21,7 @@ const topLines = 10;
 const maxLinesTried = 20;
 const maxShownLength = 100;
 
-/** What decoders make of bytes that their encoding does not use. */
+/** The characters that a decoder returns for bytes that its encoding does not use. */
 const noLetter = /[\ufffd\x80-\x9f\p{Co}]/u;
 const secretWord = /pass|pw|secret|key|psk|token|auth|kennwort|wachtwoord|contrase|senha|has.o|heslo/i;
 

@@ -1,5 +1,5 @@
 // Reads users from LDIF (RFC 2849) with RFC 2307 and RFC 2798 attributes.
-// It reports each damaged line and goes on, so that one run names all that a user must correct.
+// This reader reports each damaged line and goes on, so that one run names all that a user must correct.
 
 import { withPlainSpaces } from '../../../base/files/plain-spacing.ts';
 import { type AccountStatus, dayMs, shadowStatus } from '../../../config/users/account-status.ts';
