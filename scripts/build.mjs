@@ -10,7 +10,6 @@ import { noticesOf } from './licences.mjs';
 import { flag, readOptions } from './options.mjs';
 import { isBuilt, outputOf, requireNode, top } from './ready.mjs';
 import { requireBanner } from './require-banner.mjs';
-import { separateZodMini } from './separate-zod-mini.mjs';
 
 const { values } = readOptions(import.meta.url, { metafile: flag, 'if-changed': flag });
 
@@ -109,27 +108,55 @@ const page = await build({
 // bin/farm compares this with package.json. It is written before the program, which must never be without it.
 mkdirSync(join(top, 'dist/cli'));
 writeFileSync(join(top, 'dist/cli/version'), JSON.parse(readFileSync(join(top, 'package.json'), 'utf8')).version);
-// Bundle the CLI and the programs it starts: loading 500 separate files would add 250 ms to every tab completion. The
-// bundles stay one directory below dist/, because src/cli/package.ts locates the package root from
-// there.
-const cli = await build({
+// The server's bundles stay one directory below dist/, because src/cli/package.ts locates the package root from there.
+const server = /** @type {const} */ ({
   ...common,
   absWorkingDir: top,
+  outdir: join(top, 'dist'),
+  metafile: true,
+  // Each process keeps its source in memory. Names stay, and lines are short, for stack traces.
+  minifyWhitespace: true,
+  lineLimit: 120,
+});
+// The command and the workers share one CommonJS file: src/cli/README.md#startup.
+const programs = await build({
+  ...server,
+  entryPoints: { 'farm/programs': 'src/cli/programs.ts' },
+  outExtension: { '.js': '.cjs' },
+  format: 'cjs',
+  define: { 'import.meta.url': 'bundleUrl' },
+  banner: { js: "'use strict'; const bundleUrl = require('node:url').pathToFileURL(__filename).href;" },
+  supported: {
+    // V8 checks a literal with the flag v even in code that never runs, which takes 25 ms for one of string-width.
+    'regexp-set-notation': false,
+    // String.raw would show the escapes of `asAscii`.
+    'template-literal': false,
+  },
+  write: false,
+});
+mkdirSync(join(top, 'dist/farm'));
+for (const { path, text } of programs.outputFiles) writeFileSync(path, asAscii(text));
+const others = await build({
+  ...server,
   entryPoints: {
-    'cli/main': 'src/cli/main.ts',
+    'cli/main': 'src/cli/launcher.ts',
+    'farm/worker': 'src/cli/launcher.ts',
     'server/nfs-process': 'src/server/nfs-process.ts',
-    'farm/worker': 'src/host/workers/worker.ts',
     'lab/supervisor': 'src/lab/supervisor.ts',
     'lab/guest-relay': 'src/lab/guest-relay.ts',
   },
-  outdir: join(top, 'dist'),
-  chunkNames: 'parts/[name]-[hash]',
-  splitting: true,
   banner: requireBanner,
-  plugins: [separateZodMini],
-  // V8 checks a literal with the flag v even in code that never runs, which takes 25 ms for one of string-width.
-  supported: { 'regexp-set-notation': false },
-  metafile: true,
+  plugins: [
+    {
+      // Through the list of features, each NFS process would have all of farm in its memory.
+      name: 'of the features, bundle only the trust policies',
+      setup: (bundle) =>
+        bundle.onResolve({ filter: /^\./ }, ({ kind, importer, path }) => {
+          const isPart = kind === 'dynamic-import' && /\/src\/features\/[^/]+\/index\.ts$/.test(importer);
+          return isPart && path !== './trust.ts' ? { path, external: true } : undefined;
+        }),
+    },
+  ],
 });
 writeFileSync(join(top, 'dist/cli/outlines.json'), JSON.stringify(outlines));
 const { reportWords } = await import('./report-words.ts');
@@ -141,11 +168,18 @@ for (const { file, schema, gaps } of schemas) {
   for (const gap of gaps) console.warn(`farm: ${gap}`);
 }
 
-const copied = Object.values({ ...cli.metafile.outputs, ...page.metafile.outputs }).flatMap(({ inputs }) =>
-  Object.entries(inputs).flatMap(([file, { bytesInOutput }]) => (bytesInOutput > 0 ? [file] : [])),
-);
+const copied = [programs, others, page]
+  .flatMap(({ metafile }) => Object.values(metafile.outputs))
+  .flatMap(({ inputs }) =>
+    Object.entries(inputs).flatMap(([file, { bytesInOutput }]) => (bytesInOutput > 0 ? [file] : [])),
+  );
 writeFileSync(join(top, 'dist/licences.txt'), noticesOf([...copied, 'node_modules/koffi/']) + librariesNotice);
-if (values.metafile) writeFileSync(join(top, 'dist/meta.json'), JSON.stringify(cli.metafile));
+if (values.metafile) writeFileSync(join(top, 'dist/meta.json'), JSON.stringify(programs.metafile));
+
+/** Escapes the letters that esbuild leaves in regular expressions. One of them would double the file's size in V8. */
+function asAscii(/** @type {string} */ code) {
+  return code.replace(/[\u0080-\uffff]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
+}
 
 /** Locks scripts/ (flock(2)) until this process ends. dist/ cannot carry the lock, since each build replaces it. */
 function waitForOtherBuilds() {

@@ -1,4 +1,4 @@
-// Entry point of the farm command. Exit status: 0 success, 1 negative result, 2 error.
+// Runs the farm command. Exit status: 0 success, 1 negative result, 2 error.
 
 import { Command, CommanderError } from 'commander';
 import { FarmError } from '../base/errors.ts';
@@ -45,37 +45,39 @@ function inheritSettings(command: Command, parent: Command): Command {
   return command;
 }
 
-// A closed pipe (`farm status | head -1`) is not an error.
-process.stdout.on('error', (error: NodeJS.ErrnoException) => process.exit(error.code === 'EPIPE' ? 0 : 2));
+export async function runCommand(): Promise<void> {
+  // A closed pipe (`farm status | head -1`) is not an error.
+  process.stdout.on('error', (error: NodeJS.ErrnoException) => process.exit(error.code === 'EPIPE' ? 0 : 2));
 
-let asJson = false;
-let namedDirectory: string | undefined;
-try {
-  const program = await farmProgram();
-  let reportConflicts: (() => Promise<void>) | undefined;
-  let editedFarms: ReadonlySet<string> = new Set();
-  program.hook('preAction', async (_program, command) => {
-    asJson = command.opts()['json'] === true;
-    namedDirectory = program.opts<{ directory?: string }>().directory;
-    if (quickCommands.includes(program.args[0] ?? '')) return;
-    const edits = await import('../config/edit/own-edits.ts');
-    edits.editor.isCommand = program.args[0] !== 'serve';
-    ({ editedFarms } = edits);
-    await (await import('./preconditions.ts')).checkPreconditions(command, entries, features);
-    if (entries.get(program.args[0] ?? '')?.affectsConflicts?.includes(command.name()) === true)
-      reportConflicts = await (await import('../conflicts/commands/caused.ts')).watchForConflicts(command);
-  });
-  await program.parseAsync();
-  for (const directory of editedFarms) await (await import('./rejected-edit.ts')).warnIfRejected(directory);
-  await reportConflicts?.();
-} catch (error) {
-  if (!(error instanceof CommanderError)) {
-    const { printableLines } = await import('../base/printable.ts');
-    process.stderr.write(asJson ? failureJson(error) : printableLines(failureText(error)));
+  let asJson = false;
+  let namedDirectory: string | undefined;
+  try {
+    const program = await farmProgram();
+    let reportConflicts: (() => Promise<void>) | undefined;
+    let editedFarms: ReadonlySet<string> = new Set();
+    program.hook('preAction', async (_program, command) => {
+      asJson = command.opts()['json'] === true;
+      namedDirectory = program.opts<{ directory?: string }>().directory;
+      if (quickCommands.includes(program.args[0] ?? '')) return;
+      const edits = await import('../config/edit/own-edits.ts');
+      edits.editor.isCommand = program.args[0] !== 'serve';
+      ({ editedFarms } = edits);
+      await (await import('./preconditions.ts')).checkPreconditions(command, entries, features);
+      if (entries.get(program.args[0] ?? '')?.affectsConflicts?.includes(command.name()) === true)
+        reportConflicts = await (await import('../conflicts/commands/caused.ts')).watchForConflicts(command);
+    });
+    await program.parseAsync();
+    for (const directory of editedFarms) await (await import('./rejected-edit.ts')).warnIfRejected(directory);
+    await reportConflicts?.();
+  } catch (error) {
+    if (!(error instanceof CommanderError)) {
+      const { printableLines } = await import('../base/printable.ts');
+      process.stderr.write(asJson ? failureJson(error) : printableLines(failureText(error)));
+    }
+    if (!asJson && error instanceof FarmError && error.code !== 'farm.missing') {
+      const { directoryNote } = await import('./directory-note.ts');
+      process.stderr.write(directoryNote(error.hint ?? '', namedDirectory, process.stderr.isTTY));
+    }
+    process.exitCode = exitStatus(error);
   }
-  if (!asJson && error instanceof FarmError && error.code !== 'farm.missing') {
-    const { directoryNote } = await import('./directory-note.ts');
-    process.stderr.write(directoryNote(error.hint ?? '', namedDirectory, process.stderr.isTTY));
-  }
-  process.exitCode = exitStatus(error);
 }

@@ -7,7 +7,10 @@ import type { NodeTrust } from './node-trust.ts';
 export interface ConfigFeature {
   /** The feature's keys in farm.yaml. */
   readonly settings?: () => Promise<FeatureSettings>;
-  /** A policy that the feature's settings can choose with `Farm.trust`. It must load no package: NFS processes use it. */
+  /**
+   * A policy that the feature's settings can choose with `Farm.trust`. NFS processes use it, so it must load no package,
+   * and be in the feature's trust.ts, the only part that their bundle has.
+   */
   readonly trust?: () => Promise<NodeTrust>;
 }
 

@@ -1,4 +1,4 @@
-// Entry point of a worker process or thread: runs one task and sends its outcome.
+// The program of a worker process or thread: runs one task and sends its outcome.
 
 import { deserialize, serialize } from 'node:v8';
 import { parentPort, workerData } from 'node:worker_threads';
@@ -45,9 +45,11 @@ async function outcome(request: Uint8Array): Promise<WorkerOutcome<unknown>> {
   }
 }
 
-useFeatures(Object.values(features));
-if (parentPort === null) process.stdout.write(serialize(await outcome(Buffer.concat(await process.stdin.toArray()))));
-else {
-  limitHeapGrowth();
-  parentPort.postMessage(serialize(await outcome(workerData)));
+export async function runWorker(): Promise<void> {
+  useFeatures(Object.values(features));
+  if (parentPort === null) process.stdout.write(serialize(await outcome(Buffer.concat(await process.stdin.toArray()))));
+  else {
+    limitHeapGrowth();
+    parentPort.postMessage(serialize(await outcome(workerData)));
+  }
 }

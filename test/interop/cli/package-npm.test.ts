@@ -68,7 +68,7 @@ describe('installed by npm', () => {
   });
 
   it('has each program once, as a bundle', () => {
-    expect(filesOf(installed, 'dist', /^(?!parts\/[\w-]+\.js$)/)).toEqual([
+    expect(filesOf(installed, 'dist')).toEqual([
       'agent/farm-agent.mjs',
       'agent/farm-criu.so',
       'agent/farm-deputy',
@@ -80,6 +80,7 @@ describe('installed by npm', () => {
       'cli/outlines.json',
       'cli/report-words.json',
       'cli/version',
+      'farm/programs.cjs',
       'farm/worker.js',
       'initramfs/farm-pack',
       'lab/guest-relay.js',
