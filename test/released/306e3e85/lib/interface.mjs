@@ -45,7 +45,9 @@ async function lookAtNames() {
   }
   // Most error codes, events and variables are only looked for in the built program.
   const script = 'cd "$1" && find bin dist images templates -type f ! -name "*.map" -print0 | xargs -0 cat';
-  const program = execFileSync('sh', ['-ec', script, 'sh', checkout], { encoding: 'latin1', maxBuffer: 2 ** 30 });
+  const files = execFileSync('sh', ['-ec', script, 'sh', checkout], { encoding: 'latin1', maxBuffer: 2 ** 30 });
+  // The bundler breaks long lines, also within strings.
+  const program = files.replaceAll('\\\n', '');
   said['error codes and events'] = unique(program.match(/(?<=["'`])[a-z][a-z0-9-]+(\.[a-z0-9-]+)*(?=["'`])/g));
   said['variables and kernel arguments'] = unique(program.match(/\b[A-Z]+(_[A-Z]+)+\b|\bfarm\.[a-z_]+|BOOTIF/g));
 }
