@@ -45,7 +45,7 @@ export function compileStrictly(text: string): Template {
 
 interface Compiled {
   readonly paths: readonly hbs.AST.PathExpression[];
-  readonly render: (values: object) => string;
+  readonly render: Render;
 }
 
 const maxCachedCharacters = 1 << 19;
@@ -62,8 +62,11 @@ function compileOnce(text: string): Compiled {
   const known = compiled.get(text);
   if (known !== undefined) return known;
   const program = handlebars.parse(text);
-  const paths = [...pathsOf(program, false)];
-  const made = { paths, render: compileSimple(program) ?? compileFull(program) };
+  const paths: hbs.AST.PathExpression[] = [];
+  collectPaths(program, false, paths);
+  // An inline partial is known only in the program that defines it.
+  const hasDecorators = /\{\{~?#?\*/.test(text);
+  const made = { paths, render: hasDecorators ? compileFull(program) : compileStatements(program) };
   compiled.set(text, made);
   return made;
 }
@@ -78,52 +81,70 @@ function checkLimits(given?: readonly unknown[]): void {
   throw new RenderLimitError(given === undefined ? what : templateError(given, what).message);
 }
 
-function compileFull(program: hbs.AST.Program): (values: object) => string {
+type Render = (values: object) => string;
+
+/** Handlebars compiles at the first call. */
+function compileFull(program: hbs.AST.Program): Render {
   rewrite(program);
   wrapPartials(program, partialHelper);
-  // Templates are configuration files, so disable HTML escaping.
   return handlebars.compile(program, {
     strict: true,
+    // Templates are configuration files, so disable HTML escaping.
     noEscape: true,
+    // The parser has stripped the lines of standalone blocks. A statement by itself would pass for one.
+    ignoreStandalone: true,
     knownHelpers: Object.fromEntries(ownHelpers.map((name) => [name, true])),
   });
 }
 
 /**
- * Fast path for templates with only text and values, ten times faster than Handlebars. Returns undefined for others.
+ * Renders text, values and plain conditions itself, and leaves every other statement to Handlebars. That is ten times
+ * faster, and a statement that is never reached is never compiled.
  */
-function compileSimple(program: hbs.AST.Program): ((values: object) => string) | undefined {
-  const parts: (string | readonly unknown[])[] = [];
-  for (const statement of program.body) {
-    if (isContent(statement)) parts.push(statement.value);
-    else if (
-      isMustache(statement) &&
-      isValue(statement) &&
-      isPath(statement.path) &&
-      !statement.path.data &&
-      statement.path.depth === 0
-    ) {
-      const { path, loc } = statement;
-      if (path.parts.length === 0 || /^(this\b|\.)/.test(path.original)) return undefined;
-      parts.push([path.original, undefined, ...path.parts, { loc }]);
-    } else if (statement.type !== 'CommentStatement') return undefined;
-  }
+function compileStatements(program: hbs.AST.Program | undefined): Render {
+  const parts = (program?.body ?? []).map(compileStatement);
   return (values) => {
     let text = '';
-    for (const part of parts)
-      text +=
-        typeof part === 'string'
-          ? part
-          : (textAt(values, part) ?? String(printableValue([part[0], values, ...part.slice(2)])));
+    for (const part of parts) text += part(values);
     return text;
   };
 }
 
-/** Fast string lookup for `compileSimple`. Returns undefined if `printableValue` is needed. */
-function textAt(values: object, part: readonly unknown[]): string | undefined {
+function compileStatement(statement: hbs.AST.Statement): Render {
+  const { loc } = statement;
+  if (isContent(statement)) return () => statement.value;
+  if (statement.type === 'CommentStatement') return () => '';
+  if (isMustache(statement) && isPlainPath(statement.path)) {
+    const { original, parts } = statement.path;
+    if (original === 'omit' && statement.params.length === 0) return omit;
+    if (isValue(statement))
+      return (values) => textAt(values, parts) ?? String(printableValue([original, values, ...parts, { loc }]));
+  }
+  if (isBlock(statement)) {
+    const { path, params, hash, program, inverse } = statement;
+    const [tested] = params;
+    const isPlain = params.length === 1 && hash === undefined && !program?.blockParams && !inverse?.blockParams;
+    if (isPlain && conditionalHelpers.includes(path.original) && tested !== undefined && isPlainPath(tested)) {
+      const ifTrue = compileStatements(path.original === 'if' ? program : inverse);
+      const ifFalse = compileStatements(path.original === 'if' ? inverse : program);
+      return (values) => {
+        const value = optionalValue([tested.original, values, ...tested.parts, tested]);
+        return (value && !Handlebars.Utils.isEmpty(value) ? ifTrue : ifFalse)(values);
+      };
+    }
+  }
+  return compileFull({ type: 'Program', body: [statement], blockParams: [], loc });
+}
+
+/** Returns true for a path such as `node.name`; false for `this`, `../name` and `@root`. */
+function isPlainPath(node: hbs.AST.Node): node is hbs.AST.PathExpression {
+  return isPath(node) && !node.data && node.depth === 0 && node.parts.length > 0 && !/^(this\b|\.)/.test(node.original);
+}
+
+/** Looks a string up quickly. Returns undefined if `printableValue` is needed. */
+function textAt(values: object, parts: readonly string[]): string | undefined {
   let value: unknown = values;
-  for (let at = 2; at < part.length - 1; at++) {
-    const key = String(part[at]);
+  for (const key of parts) {
     if (typeof value !== 'object' || value === null || !Object.hasOwn(value, key)) return undefined;
     value = Reflect.get(value, key);
   }
@@ -131,20 +152,20 @@ function textAt(values: object, part: readonly unknown[]): string | undefined {
 }
 
 /**
- * Yields all paths in a template. Inside `each` or `with` (`within`), skips `this`, which the block's own path covers.
+ * Adds all paths in a template to `paths`. Inside `each` or `with` (`within`), skips `this`, which the block's own path
+ * covers.
  */
-function* pathsOf(part: unknown, within: boolean): Iterable<hbs.AST.PathExpression> {
+function collectPaths(part: unknown, within: boolean, paths: hbs.AST.PathExpression[]): void {
   if (typeof part !== 'object' || part === null) return;
   if ('type' in part && part.type === 'PathExpression') {
     const path = part as hbs.AST.PathExpression; // checked above
-    if (!(within && isThis(path))) yield path;
+    if (!(within && isThis(path))) paths.push(path);
+    return;
   }
   // Checked above.
   const narrows = 'type' in part && part.type === 'BlockStatement' && isNarrowing(part as hbs.AST.BlockStatement);
-  for (const [key, value] of Object.entries(part)) {
-    const inner = within || (narrows && key === 'program');
-    if (key !== 'loc') for (const each of Array.isArray(value) ? value : [value]) yield* pathsOf(each, inner);
-  }
+  for (const key of Object.keys(part))
+    if (key !== 'loc') collectPaths(Reflect.get(part, key), within || (narrows && key === 'program'), paths);
 }
 
 function isThis({ parts, depth, data }: hbs.AST.PathExpression): boolean {
@@ -263,7 +284,8 @@ function lookup(name: string, given: hbs.AST.Node, loc: hbs.AST.SourceLocation):
   };
 }
 
-handlebars.registerHelper(lookups.print, (...given: unknown[]) => printableValue(given));
+// Without escaping, Handlebars joins values with `+`, which would add numbers up.
+handlebars.registerHelper(lookups.print, (...given: unknown[]) => String(printableValue(given)));
 handlebars.registerHelper(lookups.need, (...given: unknown[]) => requiredValue(given));
 handlebars.registerHelper(lookups.test, (...given: unknown[]) => optionalValue(given));
 
@@ -299,9 +321,10 @@ function optionalValue(given: readonly unknown[]): unknown {
 
 /** Reused, because capturing a stack trace per node would dominate the run time. */
 const omitted = new Omitted();
-handlebars.registerHelper('omit', () => {
+function omit(): never {
   throw omitted;
-});
+}
+handlebars.registerHelper('omit', omit);
 
 handlebars.registerHelper('eq', (...given: unknown[]) => {
   if (given.length !== 3) throw templateError(given, 'eq compares two values');
