@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, lstatSync, mkdirSync, mkdtempSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, expect, it, vi } from 'vitest';
+import { afterAll, expect, it } from 'vitest';
 import { systemClock } from '../../../src/base/clock.ts';
 import { removeTree } from '../../../src/base/files/remove-tree.ts';
 import { type BackupReport, backUp } from '../../../src/features/backup/back-up.ts';
@@ -12,6 +12,7 @@ import { backupSchema } from '../../../src/features/backup/settings.ts';
 import { removeCopy, updateCopy } from '../../../src/features/backup/update-copy.ts';
 import { fillAwkwardly } from '../../support/awkward-home.ts';
 import { recentRestic } from '../features/standby/standby-machines.ts';
+import { useQuickRestic } from '../support/quick-restic.ts';
 
 const top = mkdtempSync(join(tmpdir(), 'farm-copy-'));
 const directory = join(top, 'lab');
@@ -40,7 +41,7 @@ async function update(from = directory, to = copy): Promise<BackupReport> {
 }
 
 it('an updated copy equals the original, also after a power failure', { timeout: 240_000 }, async () => {
-  vi.stubEnv('PATH', `${recentRestic()}:${process.env['PATH']}`);
+  useQuickRestic(recentRestic());
   for (const path of ['lab/shared/home', 'lab/state', 'outside']) mkdirSync(join(top, path), { recursive: true });
   for (const path of ['password', 'lab/farm.yaml', 'lab/room.txt', 'outside/file']) writeFileSync(join(top, path), 'x');
   const before = /* sh */ `mkdir class directory; ln -s "${top}/outside" link
@@ -66,7 +67,7 @@ it.each([
   ["the system's", () => '/usr/bin'],
   ['a recent', recentRestic],
 ])('a copy has all that a home can hold, with %s restic', { timeout: 240_000 }, async (_, resticDirectory) => {
-  vi.stubEnv('PATH', `${resticDirectory()}:${process.env['PATH']}`);
+  useQuickRestic(resticDirectory());
   const real = mkdtempSync(join(top, 'awkward-'));
   const from = `${real}-link`;
   const to = `${real}-copy`;

@@ -37,6 +37,7 @@ import { restic } from '../../../../src/features/backup/restic.ts';
 import { backupSchema } from '../../../../src/features/backup/settings.ts';
 import { makeSmallImage } from '../../../support/small-farm.ts';
 import { bundle, ip, makeSpaces, removeNamespaces } from '../../support/namespaces.ts';
+import { useQuickRestic } from '../../support/quick-restic.ts';
 
 const command = fileURLToPath(new URL('../../../../bin/farm', import.meta.url));
 const lacking =
@@ -48,7 +49,8 @@ const lacking =
 if (lacking !== undefined && process.env['CI'] !== undefined)
   throw new Error(`the tests of backups cannot run: ${lacking}`);
 
-/** Each restic call spends half a CPU second on key derivation. */
+useQuickRestic();
+
 const commandTimeoutMs = 120_000;
 /** Some containers cannot loop-mount a btrfs. */
 const unmountable =

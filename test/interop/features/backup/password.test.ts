@@ -9,8 +9,11 @@ import { initFarm } from '../../../../src/config/edit/init-farm.ts';
 import { backupFindings } from '../../../../src/features/backup/last-backup.ts';
 import { command } from '../../../support/farm-under-test.ts';
 import { temporaryDirectory } from '../../../vfs/fixtures.ts';
+import { useQuickRestic } from '../../support/quick-restic.ts';
 
 vi.setConfig({ testTimeout: 240_000 });
+
+useQuickRestic();
 
 let top = '';
 

@@ -7,6 +7,7 @@ import { makeKey } from '../../../../src/config/edit/key-file.ts';
 import { appendToLog } from '../../../../src/features/logs/files.ts';
 import { doctor } from '../../../../src/features/school/doctor.ts';
 import { SchoolFarm } from '../../../support/school-farm.ts';
+import { useQuickRestic } from '../../support/quick-restic.ts';
 
 const cohort = (id: number, family: string) => (className: string) =>
   ['Ada', 'Ben', 'Cleo'].map((name, seat) => `${id + seat},${name} ${family},${className}`);
@@ -17,6 +18,8 @@ const newYear = ['--new-year', '--yes'] as const;
 let school: SchoolFarm;
 const readers = (...logins: readonly string[]): readonly string[] =>
   logins.map((login) => school.readable(login).join());
+
+useQuickRestic();
 
 beforeEach(async () => {
   school = await SchoolFarm.create();
