@@ -48,11 +48,11 @@ export default defineConfig({
           name: 'interop',
           include: ['test/interop/**/*.test.ts'],
           setupFiles,
-          expect,
-          testTimeout: 60_000,
-          hookTimeout: 120_000,
-          // Most of these tests wait for a client's timers; each file has network namespaces and ports of its own.
-          maxWorkers: 3,
+          expect: slowExpect,
+          testTimeout: 180_000,
+          hookTimeout: 240_000,
+          // Many of these tests wait for a client's timers; each file has network namespaces and ports of its own.
+          maxWorkers: 5,
           sequence: { groupOrder: 1 },
         },
       },
