@@ -1,13 +1,14 @@
 // Starts a real `farm serve` with simulated agents in a network namespace, for the web UI tests and benchmark. Needs
 // root.
-import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { build } from 'esbuild';
+import { ipv4, ipv4FromNumber, ipv4Number } from '../../src/base/addresses.ts';
 import { ip, makeSpaces, removeNamespaces, ServiceProcess } from '../interop/support/namespaces.ts';
-import { command, farm, top } from './farm-under-test.ts';
+import { command, top } from './farm-under-test.ts';
+import { initLab } from './new-farm.ts';
 import type { AgentChange } from './simulated-agents.ts';
 
 export const serverAddress = '10.11.0.1';
@@ -39,24 +40,15 @@ export async function simulateRoom({ nodes, jobsEach, settings = '' }: RoomOptio
   const space = `room${process.pid}`;
   const wire = `wire${process.pid}`;
   const hex = (value: number): string => value.toString(16).padStart(2, '0');
-  execFileSync(process.execPath, [
-    command,
-    'init',
-    directory,
-    '--no-sealed',
-    '--name',
-    'lab',
-    '--interface',
-    'farm0',
-    '--address',
-    `${serverAddress}/16`,
-  ]);
-  appendFileSync(join(directory, 'farm.yaml'), `users:\n  ann: { uid: 1001 }\n${settings}\n`);
-  farm(
-    directory,
-    'add-node',
-    ...Array.from({ length: nodes }, (_, index) => `52:54:00:25:${hex(index >> 8)}:${hex(index & 255)}`),
-  );
+  initLab(directory, { interface: 'farm0', address: `${serverAddress}/16` });
+  const nodeLines = Array.from({ length: nodes }, (_, index) => {
+    const mac = `52:54:00:25:${hex(index >> 8)}:${hex(index & 255)}`;
+    const address = ipv4FromNumber(ipv4Number(ipv4('10.11.0.10')) + index);
+    return `  n${index + 1}: { id: ${index + 1}, mac: "${mac}", ip: ${address} }\n`;
+  });
+  const config = join(directory, 'farm.yaml');
+  const text = readFileSync(config, 'utf8').replace('nodes: {}\n', `nodes:\n${nodeLines.join('')}`);
+  writeFileSync(config, `${text}users:\n  ann: { uid: 1001 }\n${settings}\n`);
   makeSpaces([space, wire]);
   ip('-n', space, 'link', 'add', 'farm0', 'type', 'veth', 'peer', 'name', 'eth0', 'netns', wire);
   ip('-n', space, 'addr', 'add', `${serverAddress}/16`, 'dev', 'farm0');

@@ -1,6 +1,6 @@
 // Runs every command in README and docs/*.md, page by page, and checks the documented output. Commands that cannot run
 // here are listed with the reason and where they are tested.
-import { execFileSync, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -8,6 +8,8 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Documented, documentedCommands, isShown } from '../../support/documented.ts';
 import { makeImage } from '../../support/made-image.ts';
+import { initLab } from '../../support/new-farm.ts';
+import { outputInProcess } from '../support/in-process.ts';
 
 const top = fileURLToPath(new URL('../../..', import.meta.url));
 const scratch = mkdtempSync(join(tmpdir(), 'farm-docs-'));
@@ -68,12 +70,9 @@ beforeAll(() => {
 });
 
 async function preparedFarm(directory: string): Promise<void> {
-  execFileSync('farm', ['init', directory, '--name', 'lab', '--interface', 'eth1', '--address', '10.11.0.1/24'], {
-    env,
-    stdio: 'ignore',
-  });
+  initLab(directory, { switches: {} });
   const macs = Array.from({ length: 8 }, (_, index) => `52:54:00:12:34:0${index + 1}`);
-  execFileSync('farm', ['-C', directory, 'add-node', ...macs, '--tag', 'gpu'], { env, stdio: 'ignore' });
+  await outputInProcess(directory, 'add-node', ...macs, '--tag', 'gpu');
   await makeDebian(directory);
 }
 

@@ -7,16 +7,20 @@ import { initFarm } from '../../../src/config/edit/init-farm.ts';
 import { command } from '../../support/farm-under-test.ts';
 import { makeImage } from '../../support/made-image.ts';
 import { temporaryDirectory } from '../../vfs/fixtures.ts';
+import { useQuickRestic } from '../support/quick-restic.ts';
 
 let top = '';
+
+useQuickRestic();
 
 beforeEach(() => {
   top = temporaryDirectory();
   initFarm(join(top, 'lab'), { interface: 'eth1', address: '10.11.0.1/24', switches: { sealed: false } }, []);
 });
 
-function run(script: string, listed?: string): string {
-  writeFileSync(join(top, 'fstab'), listed === undefined ? '' : `LABEL=x ${top}/${listed} ext4 nofail\n`);
+/** `listed` are the mount points in fstab. */
+function run(script: string, ...listed: readonly string[]): string {
+  writeFileSync(join(top, 'fstab'), listed.map((point) => `LABEL=x ${top}/${point} ext4 nofail\n`).join(''));
   const setup = /* sh */ `mount --bind fstab /etc/fstab
     ip link add eth1 up type veth; ip address add 10.11.0.1/24 dev eth1; ip link set veth0 up; exec 2>&1`;
   const env = { ...process.env, PATH: `${join(command, '..')}:${process.env['PATH']}`, FARM_DIR: join(top, 'lab') };
@@ -50,12 +54,11 @@ it.each([
 });
 
 it.each([
-  ['lab/isos', 'user add ann --no-password'],
-  ['lab/shared/home/films', 'user add ann --no-password'],
-  ['lab/shared/home', 'user list'],
-  ['lab/images/old', 'image list'],
-])('without the disk of %s, farm %s works', (point, line) => {
-  expect(run(`farm ${line}`, point)).toMatch(/status 0$/);
+  [['lab/isos', 'lab/shared/home/films'], 'user add ann --no-password'],
+  [['lab/shared/home'], 'user list'],
+  [['lab/images/old'], 'image list'],
+])('without the disks of %j, farm %s works', (points, line) => {
+  expect(run(`farm ${line}`, ...points)).toMatch(/status 0$/);
 });
 
 /** Serves a farm whose node is this namespace. */
@@ -88,7 +91,7 @@ it.each([
   ['shared/home/staff', 'nfs-cp fstab nfs://10.11.0.1/home/staff/new', 'bob'],
   ['shared/home/classes', 'nfs-cp fstab nfs://10.11.0.1/home/classes/new', 'class-7a'],
   ['uploads', 'curl -s --noproxy "*" -T fstab tftp://10.11.0.1/new', '.'],
-])('the server writes nothing into %s until its disk returns', { timeout: 150_000 }, async (part, write, made) => {
+])('the server writes nothing into %s until its disk returns', async (part, write, made) => {
   await addSchool();
   const others = 'await test -d lab/shared/home/ann; nfs-ls nfs://10.11.0.1/home | grep -q ann || exit 1';
   const script = `mkdir -p disk lab/${part}; ${serve}
@@ -104,12 +107,11 @@ it.each([
   expect(readdirSync(join(top, 'lab', part))).toEqual([]);
 });
 
-it.each([
-  ['lab/images/old', 'warn'],
-  ['lab/overlays/root/opt', 'warn'],
-  ['lab/state/swap-areas', 'BAD'],
-])('the server starts without the disk of %s, and doctor says %s', (point, state) => {
-  expect(run(`${serve}; farm doctor`, point)).toMatch(new RegExp(`^${state} +disks .* is not mounted`, 'm'));
+it('the server starts without disks that it can spare, and doctor names each', () => {
+  const states = { 'lab/images/old': 'warn', 'lab/overlays/root/opt': 'warn', 'lab/state/swap-areas': 'BAD' };
+  const output = run(`${serve}; farm doctor`, ...Object.keys(states));
+  for (const [point, state] of Object.entries(states))
+    expect(output).toMatch(new RegExp(`^${state} +disks .*${point} is not mounted`, 'm'));
 });
 
 it.each([
@@ -122,20 +124,17 @@ it.each([
   expect(run(`farm ${line}`, point)).toMatch(output);
 });
 
-it("the server drops the nodes' messages while their disk is missing", { timeout: 150_000 }, async () => {
+it("the server drops the nodes' messages while their disk is missing, and asks for a restart if one is replaced", async () => {
   await addSchool();
-  const script = `echo 'node_logs: true' >>lab/farm.yaml; ${serve}
+  const script = `echo 'node_logs: true' >>lab/farm.yaml; mount --mkdir -t tmpfs sdb lab/shared/home; ${serve}
     curl -s --noproxy '*' --local-port 600-700 -d '{"__MONOTONIC_TIMESTAMP":"1","MESSAGE":"hello"}' http://10.11.0.1/journal
-    await grep logs.failed log`;
-  expect(run(script, 'lab/state/node-logs')).toMatch(/node-logs is not mounted.*\nstatus 0$/);
-  expect(readdirSync(join(top, 'lab/state/node-logs'))).toEqual([]);
-});
-
-it('the server asks for a restart if a disk is replaced under it', { timeout: 150_000 }, () => {
-  const script = `mount --mkdir -t tmpfs sdb lab/shared/home; ${serve}
+    await grep logs.failed log
     umount -l lab/shared/home; mount -t tmpfs sdc lab/shared/home
     await grep disk.lost log`;
-  expect(run(script, 'lab/uploads')).toMatch(/shared.home.*restart the server.*\nstatus 0$/);
+  expect(run(script, 'lab/state/node-logs')).toMatch(
+    /node-logs is not mounted.*\n.*shared.home.*restart the server.*\nstatus 0$/,
+  );
+  expect(readdirSync(join(top, 'lab/state/node-logs'))).toEqual([]);
 });
 
 it('a line of fstab above a farm that is there stops no edit', () => {

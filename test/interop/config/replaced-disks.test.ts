@@ -1,9 +1,7 @@
 // Disks are mounted, unplugged and replaced under a running server, while a node keeps its files open. Needs root.
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { statusNumbers } from '../../../src/protocols/nfs/status.ts';
 import { MountingFarm, soon } from '../support/mounting-farm.ts';
-
-vi.setConfig({ testTimeout: 180_000, hookTimeout: 120_000 });
 
 const { OK, JUKEBOX, STALE } = statusNumbers;
 const unstable = 0;
@@ -251,21 +249,18 @@ describe('a private tree', () => {
   });
 });
 
-it('no change is confirmed while a copy of the whole farm hides it', async () => {
+it('an empty disk over the images is named, and no change is confirmed while a copy hides the whole farm', async () => {
   await farm.serve();
+  await farm.sh('disk empty; mount --bind empty lab/images');
+  await farm.problem(/^images was replaced .* lacks debian-13,/);
+  await farm.sh('umount lab/images');
+  await farm.expectNoProblems();
+
   const files = [await saveThesis('/home'), await saveThesis(farm.bootPath)];
   await farm.sh('disk all; cp -a lab/. all; mount --bind all lab');
   for (const file of files) expect(await write(file, 'wrong')).toBe(JUKEBOX);
   await expect.poll(() => farm.sh('farm status'), soon).toMatch(/lab was replaced .* restart the server/);
   await farm.sh('umount --lazy lab');
   for (const file of files) await writeUntilDone(file, 'again');
-  await farm.expectNoProblems();
-});
-
-it('an empty disk over the images is named until it is unmounted', async () => {
-  await farm.serve();
-  await farm.sh('disk empty; mount --bind empty lab/images');
-  await farm.problem(/^images was replaced .* lacks debian-13,/);
-  await farm.sh('umount lab/images');
   await farm.expectNoProblems();
 });

@@ -34,7 +34,9 @@ import { packSplitRoot } from '../../../src/image/root/split-root.ts';
 import { unpack } from '../../../src/image/root/unpack-root.ts';
 import { verifyVersion } from '../../../src/image/verify.ts';
 import { makeImage } from '../../support/made-image.ts';
+import { initLab } from '../../support/new-farm.ts';
 import { makeTinyRoot } from '../../support/tiny-root.ts';
+import { runInProcess } from '../support/in-process.ts';
 
 const command = fileURLToPath(new URL('../../../bin/farm', import.meta.url));
 const nobody = 65534;
@@ -68,6 +70,9 @@ function run(
   return { status, stdout, stderr };
 }
 
+/** Runs a command that starts nothing in the image, whose output this process could not capture. */
+const runHere = (args: readonly string[]) => runInProcess(farm, ...args);
+
 function current(): string {
   return readlinkSync(join(images, 'tiny/current'));
 }
@@ -98,24 +103,13 @@ beforeAll(async () => {
   // A separate file system, small enough to fill.
   mkdirSync(farm);
   execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=96m,mode=0755', 'tmpfs', farm]);
-  execFileSync(process.execPath, [
-    command,
-    'init',
-    '--no-sealed',
-    farm,
-    '--name',
-    'tiny',
-    '--interface',
-    'lo',
-    '--address',
-    '10.11.0.1/24',
-  ]);
+  initLab(farm, { name: 'tiny', interface: 'lo' });
   images = join(farm, 'images');
   await makeImage(images, { name: 'donor', files: {} });
   makeTinyRoot(join(top, 'root'));
   symlinkSync('busybox', join(top, 'root/bin/uname'));
   writeFileSync(join(top, 'root/usr/sbin/depmod'), '#!/bin/sh\necho "$@"\n', { mode: 0o755 });
-  expect(run(['image', 'import', 'tiny', join(top, 'root')])).toMatchObject({ status: 0 });
+  expect(await runHere(['image', 'import', 'tiny', join(top, 'root')])).toMatchObject({ status: 0 });
   first = current();
 });
 afterAll(() => {
@@ -123,8 +117,8 @@ afterAll(() => {
   execFileSync('umount', [farm]);
   rmSync(top, { recursive: true });
 });
-beforeEach(() => {
-  if (current() !== first) run(['image', 'use', `tiny/${first}`]);
+beforeEach(async () => {
+  if (current() !== first) await runHere(['image', 'use', `tiny/${first}`]);
 });
 
 describe('farm image update', () => {
@@ -164,7 +158,10 @@ describe('farm image update', () => {
     "gives an outdated image today's initramfs, with modules in its root: %s",
     async (hasModules) => {
       const old = await makeOutdated(hasModules);
-      expect(run(['image', 'update'])).toMatchObject({ status: 0, stdout: expect.stringContaining(`based on ${old}`) });
+      expect(await runHere(['image', 'update'])).toMatchObject({
+        status: 0,
+        stdout: expect.stringContaining(`based on ${old}`),
+      });
       expect(manifest().format).toBe(manifestFormat);
       // With its modules, the root is that of the import, and so is the result.
       expect(current() === first).toBe(hasModules);
@@ -172,11 +169,11 @@ describe('farm image update', () => {
       for (const path of ['init', 'lib/modules/6.1.0-1/kernel/fs/nfs.ko'])
         expect(await inInitramfs(path)).toBeDefined();
       expect(readlinkSync(join(images, 'tiny/previous'))).toBe(old);
-      expect(run(['image', 'update']).stdout).toBe('no image is outdated\n');
-      expect(run(['image', 'update', 'tiny']).stdout).toContain('is up to date');
+      expect((await runHere(['image', 'update'])).stdout).toBe('no image is outdated\n');
+      expect((await runHere(['image', 'update', 'tiny'])).stdout).toContain('is up to date');
       expectWhole();
       const updated = current();
-      run(['image', 'use', `tiny/${first}`]);
+      await runHere(['image', 'use', `tiny/${first}`]);
       // The file system is small.
       for (const version of hasModules ? [old] : [old, updated])
         rmSync(join(images, 'tiny', version), { recursive: true });
@@ -195,11 +192,12 @@ describe('an installer in an image', () => {
 
   it.each([
     [['uname', '-srm'], 'Linux 6.1.0-1 x86_64'],
-    [['sh', '-c', 'echo $FARM_KERNEL $(/usr/sbin/uname -r)'], '6.1.0-1 6.1.0-1'],
-    [['depmod', '-a'], '6.1.0-1 -a'],
-    [['depmod', '-a', '6.2.0'], '-a 6.2.0'],
+    [
+      ['sh', '-c', 'echo $FARM_KERNEL $(/usr/sbin/uname -r); $(which depmod) -a; $(which depmod) -a 6.2.0'],
+      '6.1.0-1 6.1.0-1\n6.1.0-1 -a\n-a 6.2.0',
+    ],
   ])('finds the kernel with %j', (words, output) => {
-    expect(run(['image', 'exec', 'tiny', '--', ...words]).stdout).toBe(`${output}\n`);
+    expect(run(['image', 'exec', '--discard', 'tiny', '--', ...words]).stdout).toBe(`${output}\n`);
   });
 
   it('finds the closed files, which are packed apart, and keeps them', () => {
@@ -241,12 +239,13 @@ describe('an installer in an image', () => {
     [':/mnt:readonly', 'only ro or rw'],
     [':/lib/new', 'symbolic link'],
     [':/etc/one', 'another kind of file'],
-  ])('is not started with the bind SOURCE%s', (suffix, message) => {
-    expect(exec([source + suffix], 'echo ran')).toEqual({
+  ])('is not started with the bind SOURCE%s', async (suffix, message) => {
+    expect(await runHere(['image', 'exec', 'tiny', '--bind', source + suffix, '--', 'touch', '/etc/ran'])).toEqual({
       status: 2,
       stdout: '',
       stderr: expect.stringContaining(message),
     });
+    expect(current()).toBe(first);
   });
 
   it('adds the driver of a NIC to the initramfs, and no other', async () => {
@@ -263,18 +262,18 @@ printf '%s:\\n' updates/* >>modules.dep`;
   });
 });
 
-it('an import names the masked units that nodes need', () => {
+it('an import names the masked units that nodes need', async () => {
   const root = join(top, 'container');
   makeTinyRoot(root);
   mkdirSync(join(root, 'etc/systemd/system'), { recursive: true });
   for (const unit of ['getty.target', 'apt-daily.timer'])
     symlinkSync('/dev/null', join(root, 'etc/systemd/system', unit));
-  expect(run(['image', 'import', 'container', root]).stdout).toContain('systemctl unmask getty.target\n');
+  expect((await runHere(['image', 'import', 'container', root])).stdout).toContain('systemctl unmask getty.target\n');
   rmSync(join(images, 'container'), { recursive: true });
 });
 
 describe('a command in an image', () => {
-  it('creates a new version with only its changes', () => {
+  it('creates a new version with only its changes', async () => {
     const { status, stdout, stderr } = run([
       'image',
       'exec',
@@ -289,7 +288,7 @@ describe('a command in an image', () => {
     expect(version).not.toBe(first);
     expect(stderr).toContain(`image tiny ${version}, based on ${first}, is current\n`);
     expect(readlinkSync(join(images, 'tiny/previous'))).toBe(first);
-    const diff = JSON.parse(run(['image', 'diff', `tiny/${first}`, 'tiny', '--json']).stdout);
+    const diff = JSON.parse((await runHere(['image', 'diff', `tiny/${first}`, 'tiny', '--json'])).stdout);
     expect(diff.files).toEqual([
       { path: 'etc/new', change: 'added', what: [] },
       { path: 'etc/os-release', change: 'removed', what: [] },
@@ -315,13 +314,13 @@ describe('a command in an image', () => {
     expectWhole();
   });
 
-  it('yields the same version when repeated, and no new version if it changes nothing', () => {
+  it('yields the same version when repeated, and no new version if it changes nothing', async () => {
     const same = ['image', 'exec', 'tiny', '--', 'sh', '-c', 'echo same >/etc/same; chmod 0600 /etc/same'];
     run(same);
     const version = current();
-    run(['image', 'use', `tiny/${first}`]);
+    await runHere(['image', 'use', `tiny/${first}`]);
     expect(run(same).stderr).toContain(version);
-    run(['image', 'use', `tiny/${first}`]);
+    await runHere(['image', 'use', `tiny/${first}`]);
     expect(run(['image', 'exec', 'tiny', '--', 'cat', '/etc/one']).stderr).toBe(
       `${busyboxNote}image tiny: nothing was changed\n`,
     );
@@ -419,7 +418,7 @@ describe('while a command runs in an image', () => {
 
   it('other changes are refused', async () => {
     const { child, ended } = await sleeper();
-    expect(run(['image', 'exec', 'tiny', '--', 'true']).stderr).toContain(
+    expect((await runHere(['image', 'exec', 'tiny', '--', 'true'])).stderr).toContain(
       `process ${child.pid} is building or changing this image`,
     );
     child.kill('SIGTERM');
@@ -444,7 +443,7 @@ describe('while a command runs in an image', () => {
     await silent; // the inner command got the signal too
     expect(left()).toHaveLength(1);
     expect(current()).toBe(first);
-    const { stdout, status } = run(['image', 'gc', '--keep', '9']);
+    const { stdout, status } = await runHere(['image', 'gc', '--keep', '9']);
     expect({ status, line: stdout.includes('tiny: removed what an interrupted build left') }).toEqual({
       status: 0,
       line: true,
@@ -484,9 +483,9 @@ describe('a failure to create a version leaves the old ones intact:', () => {
     ['remove', () => ['image', 'remove', 'tiny']],
   ];
 
-  it.each(changes)('a read-only disk, when %s', (_name, args) => {
+  it.each(changes)('a read-only disk, when %s', async (_name, args) => {
     execFileSync('mount', ['-o', 'remount,ro', farm]);
-    const { status, stderr } = run(args());
+    const { status, stderr } = await runHere(args());
     execFileSync('mount', ['-o', 'remount,rw', farm]);
     expect({ status, stderr }).toEqual({
       status: 2,

@@ -7,6 +7,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { makeImage } from '../../support/made-image.ts';
+import { initLab } from '../../support/new-farm.ts';
+import { outputInProcess } from '../support/in-process.ts';
 import { ip, makeSpaces, removeNamespaces } from '../support/namespaces.ts';
 
 const command = fileURLToPath(new URL('../../../bin/farm', import.meta.url));
@@ -36,9 +38,8 @@ function farm(...words: readonly string[]): {
  */
 async function startNode(name: string, address: string, keyOf: string): Promise<void> {
   mkdirSync(at(name));
-  writeFileSync(at(`${name}.key`), farm('overlay', 'show', '/etc/ssh/ssh_host_ed25519_key', '--node', keyOf).stdout, {
-    mode: 0o600,
-  });
+  const key = await outputInProcess(directory, 'overlay', 'show', '/etc/ssh/ssh_host_ed25519_key', '--node', keyOf);
+  writeFileSync(at(`${name}.key`), key, { mode: 0o600 });
   writeFileSync(at(`${name}.passwd`), `root:*:0:0::${at(name)}:/bin/sh\nsshd:*:100:65534::/run/sshd:/bin/false\n`);
   const settings = [
     `ListenAddress ${address}`,
@@ -69,8 +70,8 @@ beforeAll(async () => {
   ip('-n', space, 'link', 'set', 'lo', 'up');
   for (const last of [10, 11, 12, 13]) ip('-n', space, 'addr', 'add', `10.11.0.${last}/32`, 'dev', 'lo');
   for (const name of ['bin', 'scratch']) mkdirSync(at(name));
-  execFileSync(command, ['init', directory, '--no-sealed', '--interface', 'eth1', '--address', '10.11.0.1/24']);
-  farm('add-node', ...[1, 2, 3, 4].map((id) => `52:54:00:00:00:0${id}`));
+  initLab(directory);
+  await outputInProcess(directory, 'add-node', ...[1, 2, 3, 4].map((id) => `52:54:00:00:00:0${id}`));
   await makeImage(join(directory, 'images'), { name: 'debian-13', files: { 'etc/hostname': 'x' } });
   execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', at('id')]);
   // The real programs, but without the settings, keys and known hosts of whoever runs the test.
@@ -81,11 +82,9 @@ beforeAll(async () => {
   for (const name of ['ssh', 'scp'])
     writeFileSync(at('bin', name), `#!/bin/sh\nexec /usr/bin/${name} -F '${at('config')}' "$@"\n`, { mode: 0o755 });
   // n3 has the key of another node, and n4 is off.
-  await Promise.all([
-    startNode('n1', '10.11.0.10', 'n1'),
-    startNode('n2', '10.11.0.11', 'n2'),
-    startNode('n3', '10.11.0.12', 'n1'),
-  ]);
+  await startNode('n1', '10.11.0.10', 'n1');
+  await startNode('n2', '10.11.0.11', 'n2');
+  await startNode('n3', '10.11.0.12', 'n1');
 });
 afterAll(async () => {
   const running = servers.filter(({ exitCode, signalCode }) => exitCode === null && signalCode === null);

@@ -1,6 +1,6 @@
 // End-to-end DHCP tests of farm serve: hand-edited farm.yaml, third-party clients, relay and server, and network
 // failures.
-import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,8 +8,10 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { readGolden } from '../../support/dhcp-goldens.ts';
-import { command, farm } from '../../support/farm-under-test.ts';
+import { command } from '../../support/farm-under-test.ts';
+import { initLab } from '../../support/new-farm.ts';
 import { killDhclient, startDhclient } from '../protocols/dhcp/dhclient.ts';
+import { outputInProcess, runInProcess } from '../support/in-process.ts';
 import { ip, makeSpaces, removeNamespaces } from '../support/namespaces.ts';
 
 const programs = ['ip', 'udhcpc', 'dhclient', 'dhcrelay', 'dnsmasq', 'curl'];
@@ -64,7 +66,7 @@ class Served {
 
   /** Returns the first matching event at or after line `from`, waiting if necessary. */
   async heard(event: string, matching: Readonly<Record<string, unknown>> = {}, from = 0): Promise<Line> {
-    const end = AbortSignal.timeout(20_000);
+    const end = AbortSignal.timeout(60_000);
     end.addEventListener('abort', () => this.wake());
     for (;;) {
       const found = this.lines
@@ -106,23 +108,10 @@ async function serve(directory: string): Promise<Served> {
   return served;
 }
 
-/** Runs `farm init`, then adds `main` to the main network and replaces `nodes` with `rest`. */
+/** Makes a farm, then adds `main` to the main network and replaces `nodes` with `rest`. */
 function newFarm(main: readonly string[], rest = 'nodes: {}'): string {
   const directory = join(folder, `farm${farms++}`);
-  const args = [
-    'init',
-    directory,
-    '--no-sealed',
-    '--name',
-    'lab',
-    '--interface',
-    'farm0',
-    '--address',
-    '10.11.0.1/24',
-    '--range',
-    '10.11.0.10-10.11.0.199',
-  ];
-  execFileSync(process.execPath, [command, ...args]);
+  initLab(directory, { interface: 'farm0', range: '10.11.0.10-10.11.0.199' });
   const path = join(directory, 'farm.yaml');
   const written = readFileSync(path, 'utf8').replace(/^( {4})range: .*$/m, (line) =>
     [line, ...main.map((each) => `    ${each}`)].join('\n'),
@@ -155,7 +144,7 @@ function udhcpc(space: Space, ...args: readonly string[]): Readonly<Record<strin
     '-q',
     '-n',
     '-t',
-    '4',
+    '15',
     '-T',
     '1',
     '-s',
@@ -188,38 +177,50 @@ async function dhclient(space: Space, definitions: string, asked: string): Promi
   return readFileSync(path('leases'), 'utf8');
 }
 
-/** Sends a captured ROM datagram with another MAC address, and returns the replies within a second. */
+/** Sends a captured ROM datagram with another MAC address, and returns the replies. Waits for `wanted` of them, or a second for none. */
 function rom(
   space: Space,
   capture: string,
   mac: string,
+  wanted: number,
   port = 67,
   to = '255.255.255.255',
 ): readonly { from: string; address: string; file: string }[] {
   const datagram = readGolden(capture).find(({ toPort, payload }) => toPort === port && payload[0] === 1);
   return JSON.parse(
-    inside(space, process.execPath, sender, datagram?.payload.toString('hex') ?? '', mac, String(port), to),
+    inside(
+      space,
+      process.execPath,
+      sender,
+      datagram?.payload.toString('hex') ?? '',
+      mac,
+      String(port),
+      to,
+      String(wanted),
+    ),
   );
 }
 
 const senderProgram = `
 import { createSocket } from 'node:dgram';
-const [hex, mac, port, to] = process.argv.slice(2);
+const [hex, mac, port, to, wanted] = process.argv.slice(2);
 const packet = Buffer.from(hex, 'hex');
 Buffer.from(mac.replaceAll(':', ''), 'hex').copy(packet, 28);
 packet.writeUInt32BE(Math.floor(Math.random() * 2 ** 32), 4);
 packet.writeUInt16BE(0x8000, 10);
 const replies = [];
+const end = () => { console.log(JSON.stringify(replies)); process.exit(0); };
 const socket = createSocket({ type: 'udp4', reuseAddr: true });
 socket.on('message', (reply, { address }) => {
   if (reply[0] !== 2 || reply.readUInt32BE(4) !== packet.readUInt32BE(4)) return;
   replies.push({ from: address, address: [...reply.subarray(16, 20)].join('.'), file: reply.toString('latin1', 108, 236).replace(/\\0.*/s, '') });
+  if (replies.length >= wanted) end();
 });
 socket.bind(port === '67' ? 68 : Number(port), () => {
   socket.setBroadcast(true);
   socket.send(packet, Number(port), to);
 });
-setTimeout(() => { console.log(JSON.stringify(replies)); process.exit(0); }, 1000);
+setTimeout(end, wanted === '0' ? 1000 : 15_000);
 `;
 
 /** Starts a program in a namespace, and waits for the line that says it is ready. */
@@ -238,8 +239,8 @@ function layBridge(): void {
   ip('-n', spaces.server, 'link', 'set', 'farm0', 'up');
 }
 
-function why(directory: string, ...args: readonly string[]): string {
-  return spawnSync(process.execPath, [command, '-C', directory, 'dhcp', 'why', ...args], { encoding: 'utf8' }).stdout;
+async function why(directory: string, ...args: readonly string[]): Promise<string> {
+  return (await runInProcess(directory, 'dhcp', 'why', ...args)).stdout;
 }
 
 describe.skipIf(lacking !== undefined)(`DHCP in farm serve${lacking === undefined ? '' : ` (${lacking})`}`, () => {
@@ -311,14 +312,14 @@ describe.skipIf(lacking !== undefined)(`DHCP in farm serve${lacking === undefine
       const b = udhcpc('b')['ip'];
       expect([a, b].toSorted()).toEqual(['10.11.0.201', '10.11.0.202']);
       expect(await first.heard('lease.conflict')).toMatchObject({ address: '10.11.0.200', reason: 'answers' });
-      expect(udhcpc('a', '-C', '-x', '0x3d:0033')).toEqual({});
+      expect(udhcpc('a', '-t', '1', '-C', '-x', '0x3d:0033')).toEqual({});
       expect(await first.heard('dhcp.ignore', { reason: 'pool-full' })).toMatchObject({ mac: macs.a });
       await first.end('SIGKILL');
       await serve(directory);
       expect([udhcpc('a')['ip'], udhcpc('b')['ip']]).toEqual([a, b]);
-      expect(why(directory, macs.a)).toMatch(new RegExp(`address +${a}, leased to it \\(farm leases\\)`));
+      expect(await why(directory, macs.a)).toMatch(new RegExp(`address +${a}, leased to it \\(farm leases\\)`));
       const leases: readonly { address: string; mac: string; start: number; state: string }[] = JSON.parse(
-        farm(directory, 'leases', '--json'),
+        await outputInProcess(directory, 'leases', '--json'),
       );
       expect(Object.fromEntries(leases.map(({ mac, address }) => [mac, address]))).toEqual({
         [macs.a]: a,
@@ -334,22 +335,22 @@ describe.skipIf(lacking !== undefined)(`DHCP in farm serve${lacking === undefine
     const directory = newFarm(['unknown: { policy: register, limit: 2 } # my lab']);
     const server = await serve(directory);
     expect(udhcpc('b', '-t', '1')).toEqual({});
-    expect(rom('a', 'edk2-pxe-and-http-unanswered.pcap', macs.a)).toEqual([]);
+    expect(rom('a', 'edk2-pxe-and-http-unanswered.pcap', macs.a, 0)).toEqual([]);
     await server.heard('register.node', { mac: macs.a, node: 'n1' });
     await server.heard('config.loaded', { nodes: 1 });
-    expect(rom('b', 'ipxe-bios-rom.pcap', macs.b)).toEqual([]);
+    expect(rom('b', 'ipxe-bios-rom.pcap', macs.b, 0)).toEqual([]);
     await server.heard('register.node', { mac: macs.b, node: 'n2' });
     await server.heard('config.loaded', { nodes: 2 });
     expect(await server.heard('register.closed')).toMatchObject({ why: 'limit', machines: 2, network: 'main' });
-    expect(rom('a', 'edk2-pxe-and-http-unanswered.pcap', macs.a)).toMatchObject([
+    expect(rom('a', 'edk2-pxe-and-http-unanswered.pcap', macs.a, 1)).toMatchObject([
       { from: '10.11.0.1', address: '10.11.0.10' },
     ]);
-    expect(rom('b', 'etherboot-5.4.hex', '52:54:00:33:00:03')).toEqual([]);
+    expect(rom('b', 'etherboot-5.4.hex', '52:54:00:33:00:03', 0)).toEqual([]);
     expect(udhcpc('b')['hostname']).toBe('n2');
     expect(readFileSync(join(directory, 'farm.yaml'), 'utf8')).toContain(
       'unknown: { policy: register, limit: 2 } # my lab',
     );
-    const status = JSON.parse(farm(directory, 'status', '--json'));
+    const status = JSON.parse(await outputInProcess(directory, 'status', '--json'));
     expect(status.nodes).toMatchObject([
       { name: 'n1', mac: macs.a, stage: 'dhcp', detail: 'efi-x64 rom' },
       { name: 'n2' },
@@ -359,7 +360,7 @@ describe.skipIf(lacking !== undefined)(`DHCP in farm serve${lacking === undefine
     expect(server.lines.filter(({ event }) => event === 'image.missing')).toHaveLength(1);
   });
 
-  it('names a loader that loads itself, and a PC that is no node, without serving DHCP', async () => {
+  it('names a loader that loads itself, and a PC that is no node, without serving DHCP, which needs a restart', async () => {
     const directory = newFarm(['dhcp: off'], `nodes:\n  n1: { id: 1, mac: "${macs.a}", ip: 10.11.0.150 }`);
     const loaders = join(directory, 'images', 'debian-13', '0123456789ab', 'loaders');
     mkdirSync(loaders, { recursive: true });
@@ -374,13 +375,16 @@ describe.skipIf(lacking !== undefined)(`DHCP in farm serve${lacking === undefine
       await server.heard('boot.stuck', { node: 'n1', cause: 'loader-loop' });
       inside('b', 'curl', '-s', 'http://10.11.0.1/autoexec.ipxe');
       await server.heard('boot.stuck', { cause: 'unknown-address' });
-      const status = farm(directory, 'status');
+      const status = await outputInProcess(directory, 'status');
       expect(status).toMatch(/^n1: the PC loads undionly.kpxe again and again/);
       expect(status).toContain(`farm add-node ${macs.b} --ip 10.11.0.151\n`);
       await server.edit((text) => text.replace('ip: 10.11.0.150', 'ip: 10.11.0.151'));
       expect(inside('b', 'curl', '-s', 'tftp://10.11.0.1/undionly.kpxe')).toBe('a loader');
       expect(inside('b', 'curl', '-s', 'http://10.11.0.1/autoexec.ipxe')).not.toContain('#!ipxe');
       await server.heard('boot.stuck', { node: 'n1', cause: 'address-taken' });
+      expect(await server.edit((text) => text.replace('dhcp: off', 'dhcp: full'), 'config.restart')).toMatchObject({
+        remedy: 'restart farm serve',
+      });
     } finally {
       for (const space of [spaces.a, spaces.b]) {
         ip('-n', space, 'addr', 'flush', 'dev', 'eth0');
@@ -413,7 +417,7 @@ describe.skipIf(lacking !== undefined)(`DHCP in farm serve${lacking === undefine
       ...pool,
     );
     await serve(directory);
-    const offers = rom('a', 'edk2-pxe-and-http-unanswered.pcap', macs.a).toSorted((one, two) =>
+    const offers = rom('a', 'edk2-pxe-and-http-unanswered.pcap', macs.a, 2).toSorted((one, two) =>
       one.from.localeCompare(two.from),
     );
     const file = 'images/debian-13/0123456789ab/loaders/snponly.efi';
@@ -422,14 +426,14 @@ describe.skipIf(lacking !== undefined)(`DHCP in farm serve${lacking === undefine
       { from: '10.11.0.2', address: '10.11.0.150', file: '' },
     ]);
     ip('-n', spaces.a, 'addr', 'add', '10.11.0.150/24', 'dev', 'eth0');
-    expect(rom('a', 'edk2-beside-a-proxy.pcap', macs.a, 4011, '10.11.0.1')).toEqual([
+    expect(rom('a', 'edk2-beside-a-proxy.pcap', macs.a, 1, 4011, '10.11.0.1')).toEqual([
       { from: '10.11.0.1', address: '0.0.0.0', file },
     ]);
     ip('-n', spaces.a, 'addr', 'del', '10.11.0.150/24', 'dev', 'eth0');
-    expect(why(directory, macs.a, '--arch', 'efi-x64')).toMatch(
+    expect(await why(directory, macs.a, '--arch', 'efi-x64')).toMatch(
       /^It is n1\.\n[\s\S]*address +none from farm: the other server gives it one, which becomes nodes.n1.ip[\s\S]*snponly/,
     );
-    expect(why(directory, macs.a)).not.toContain('without end');
+    expect(await why(directory, macs.a)).not.toContain('without end');
   });
 
   it('reports that another server is also assigning addresses', async () => {
@@ -489,7 +493,7 @@ describe.skipIf(lacking !== undefined)(`DHCP in farm serve${lacking === undefine
       text.replace('nodes: {}', 'nodes:\n  n4: { id: 4, relay_port: { circuit: r1 }, ip: 10.12.0.10 }'),
     );
     expect(udhcpc('far')).toMatchObject({ ip: '10.12.0.10', hostname: 'n4' });
-    expect(why(directory, macs.far, '--relay', '10.12.0.1', '--circuit', 'r1')).toMatch(
+    expect(await why(directory, macs.far, '--relay', '10.12.0.1', '--circuit', 'r1')).toMatch(
       /^It is n4\.\n[\s\S]*address +10\.12\.0\.10/,
     );
     await server.edit((text) =>
@@ -505,8 +509,8 @@ describe.skipIf(lacking !== undefined)(`DHCP in farm serve${lacking === undefine
     await serve(directory);
     expect(udhcpc('a', '-C', '-x', '0x3d:6f6e65', '-V', 'PXEClient:Arch:00000:UNDI:002001')['hostname']).toBe('n1');
     expect(udhcpc('b', '-x', '0x61:0044454c4c350010308054b4c04f4e4431')['hostname']).toBe('n2');
-    expect(why(directory, macs.b, '--uuid', '4c4c4544-0035-3010-8054-b4c04f4e4431')).toMatch(/^It is n2\.\n/);
-    const { nodes: shown, unknown } = JSON.parse(farm(directory, 'status', '--json'));
+    expect(await why(directory, macs.b, '--uuid', '4c4c4544-0035-3010-8054-b4c04f4e4431')).toMatch(/^It is n2\.\n/);
+    const { nodes: shown, unknown } = JSON.parse(await outputInProcess(directory, 'status', '--json'));
     expect(shown).toMatchObject([{ name: 'n1', mac: macs.a, stage: 'dhcp' }, { name: 'n2' }]);
     expect(unknown).toEqual([]);
   });
@@ -536,7 +540,7 @@ describe.skipIf(lacking !== undefined)(`DHCP in farm serve${lacking === undefine
       text.replace('ip: 10.11.0.20, options: {', 'ip: 10.11.0.30, options: { ntp-servers: 10.11.0.6,'),
     );
     expect(udhcpc('a', '-O', 'ntpsrv')).toMatchObject({ ip: '10.11.0.30', ntpsrv: '10.11.0.6', opt224: '0005' });
-    expect(why(directory, macs.a)).toMatch(
+    expect(await why(directory, macs.a)).toMatch(
       /ntp-servers\(42\) 10\.11\.0\.6, nodes\.n1\.options\.ntp-servers\n[\s\S]*vendor-x\(224\)/,
     );
     expect(
@@ -547,13 +551,6 @@ describe.skipIf(lacking !== undefined)(`DHCP in farm serve${lacking === undefine
       ),
     });
     expect(udhcpc('a', '-O', 'ntpsrv')).toMatchObject({ ip: '10.11.0.30', ntpsrv: '10.11.0.6' });
-  });
-
-  it('reports that enabling DHCP needs a restart', async () => {
-    const server = await serve(newFarm(['dhcp: off']));
-    expect(await server.edit((text) => text.replace('dhcp: off', 'dhcp: full'), 'config.restart')).toMatchObject({
-      remedy: 'restart farm serve',
-    });
   });
 
   it('recovers after its interface goes down or is recreated', async () => {

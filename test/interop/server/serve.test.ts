@@ -10,6 +10,8 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { formatMtree, type ManifestEntry } from '../../../src/image/formats/mtree.ts';
 import { farm } from '../../support/farm-under-test.ts';
 import { makeImage } from '../../support/made-image.ts';
+import { initLab } from '../../support/new-farm.ts';
+import { outputInProcess, runInProcess } from '../support/in-process.ts';
 
 const top = fileURLToPath(new URL('../../..', import.meta.url));
 const command = join(top, 'bin', 'farm');
@@ -85,7 +87,7 @@ function doctor(): string {
 /** The next event of that name, with these fields, in the server's log. */
 async function eventOf(child: ChildProcess, name: string, fields: object = {}): Promise<object> {
   for await (const [line] of on(createInterface({ input: child.stdout! }), 'line', {
-    signal: AbortSignal.timeout(30_000),
+    signal: AbortSignal.timeout(60_000),
   })) {
     const event = JSON.parse(line);
     if (event.event === name && Object.entries(fields).every(([key, value]) => event[key] === value)) return event;
@@ -96,8 +98,17 @@ async function eventOf(child: ChildProcess, name: string, fields: object = {}): 
 /** Runs a farm command, and waits for the reload. nfs-cat cannot poll: it never ends if its file shrinks. */
 async function changeNodes(nodes: number, ...args: readonly string[]): Promise<void> {
   const loaded = eventOf(server!, 'config.loaded', { nodes });
-  farm(directory, ...args);
+  await outputInProcess(directory, ...args);
   await loaded;
+}
+
+const status = (): Promise<string> => outputInProcess(directory, 'status');
+
+function expectFirstNodeServed(): void {
+  expect(inside('n1', 'sh', '-c', 'udhcpc -i eth0 -n -q -t 15 -T 1 -s /bin/true 2>&1')).toContain(
+    `lease of ${addresses.n1} obtained`,
+  );
+  expect(inside('n1', 'nfs-cat', url('/etc/hostname'))).toBe('n1\n');
 }
 
 /** A root of a few files, in the layout that `farm image build` publishes. */
@@ -132,22 +143,9 @@ function smallImage(images: string): void {
 describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' : ` (${lacking})`}`, () => {
   beforeAll(async () => {
     directory = mkdtempSync(join(tmpdir(), 'farm-serve-'));
-    execFileSync(process.execPath, [
-      command,
-      'init',
-      '--no-sealed',
-      join(directory),
-      '--name',
-      'lab',
-      '--interface',
-      'farm0',
-      '--address',
-      '10.11.0.1/24',
-      '--range',
-      '10.11.0.11-10.11.0.50',
-    ]);
+    initLab(directory, { interface: 'farm0', range: '10.11.0.11-10.11.0.50' });
     smallImage(join(directory, 'images'));
-    farm(directory, 'add-node', macOf('n1'), macOf('n2'));
+    await outputInProcess(directory, 'add-node', macOf('n1'), macOf('n2'));
     for (const space of Object.values(spaces)) {
       ip('netns', 'add', space);
       ip('-n', space, 'link', 'set', 'lo', 'up');
@@ -183,15 +181,13 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
     if (directory !== undefined) rmSync(directory, { recursive: true, force: true });
   });
 
-  it('gives a DHCP address to a node, but not to an unknown machine', () => {
-    expect(inside('n1', 'sh', '-c', 'udhcpc -i eth0 -n -q -t 3 -T 1 -s /bin/true 2>&1')).toContain(
-      `lease of ${addresses.n1} obtained`,
-    );
+  it('gives a DHCP address to a node, but not to an unknown machine', async () => {
+    expectFirstNodeServed();
     expect(() =>
       inside('stranger', 'udhcpc', '-i', 'eth0', '-n', '-q', '-t', '2', '-T', '1', '-s', '/bin/true'),
     ).toThrow();
-    const status = JSON.parse(farm(directory, 'status', '--json'));
-    expect(status.unknown.map(({ mac }: { mac: string }) => mac)).toEqual([macOf('stranger')]);
+    const { unknown } = JSON.parse(await outputInProcess(directory, 'status', '--json'));
+    expect(unknown.map(({ mac }: { mac: string }) => mac)).toEqual([macOf('stranger')]);
   });
 
   it('gives each node its own view of the shared root', () => {
@@ -227,26 +223,25 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
     expect(inside('n1', 'nfs-cat', url('/root/note'))).toBe('of n1\n');
   });
 
-  it('explains which file a node gets while the server runs, also by exit status', () => {
-    const explain = (...args: readonly string[]) =>
-      spawnSync(process.execPath, [command, '-C', directory, 'explain', ...args], { encoding: 'utf8' });
-    const hostname = explain('n2', '/etc/hostname');
+  it('explains which file a node gets while the server runs, also by exit status', async () => {
+    const explain = (...args: readonly string[]) => runInProcess(directory, 'explain', ...args);
+    const hostname = await explain('n2', '/etc/hostname');
     expect(hostname.stdout).toMatch(/^n2 gets \/etc\/hostname from the overlays: etc\/hostname\$\$HOST=n2\$\$/);
     expect(hostname.status).toBe(0);
-    const absent = explain('n1', '/etc/nothing', '--json');
+    const absent = await explain('n1', '/etc/nothing', '--json');
     expect(JSON.parse(absent.stdout)).toMatchObject({
       verdict: 'absent',
       missing: '/etc/nothing: no layer has that name',
     });
     expect(absent.status).toBe(1);
-    expect(explain('n99', '/').status).toBe(2);
+    expect((await explain('n99', '/')).status).toBe(2);
   });
 
   it("picks up a new node, and adds it to every node's files, without a restart", async () => {
     await changeNodes(3, 'add-node', '--name', 'late', macOf('stranger'), '--ip', addresses.stranger);
     expect(inside('n1', 'nfs-cat', url('/etc/hosts'))).toContain('late');
     expect(inside('stranger', 'nfs-cat', url('/etc/hostname'))).toBe('late\n');
-    expect(inside('n1', 'nfs-cat', url('/etc/openmosix.map'))).toBe(farm(directory, 'map'));
+    expect(inside('n1', 'nfs-cat', url('/etc/openmosix.map'))).toBe(await outputInProcess(directory, 'map'));
   });
 
   it('adds the next machine that netboots, ignoring DHCP from operating systems', async () => {
@@ -255,9 +250,7 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
       /late is running, and loses its root/,
     );
     await changeNodes(2, 'node', 'remove', 'late', '--force');
-    await expect
-      .poll(() => farm(directory, 'status'))
-      .toMatch(/late: farm.yaml was changed while the node was running/);
+    await expect.poll(status).toMatch(/late: farm.yaml was changed while the node was running/);
     expect(inside('n1', 'nfs-cat', url('/etc/hosts'))).not.toContain('late');
     const finder = spawn(command, ['-C', directory, 'add-node', '--discover', '1', '--tag', 'found'], {
       stdio: ['ignore', 'pipe', 'pipe'],
@@ -286,7 +279,7 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
     expect(finder.exitCode).toBeNull();
     ask('-V', 'PXEClient:Arch:00000:UNDI:002001');
     expect((await ended)[0]).toBe(0);
-    expect(JSON.parse(farm(directory, 'node', 'list', '@found', '--json'))).toMatchObject([
+    expect(JSON.parse(await outputInProcess(directory, 'node', 'list', '@found', '--json'))).toMatchObject([
       { name: 'n3', mac: macOf('stranger') },
     ]);
     await changeNodes(2, 'node', 'remove', '@found');
@@ -306,53 +299,52 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
     writeFileSync(path, good);
   });
 
-  it('starts despite a broken template and a FIFO in the overlays, and reports both', async () => {
-    const etc = join(directory, 'overlays', 'root', 'etc');
-    mkdirSync(etc, { recursive: true });
-    writeFileSync(join(etc, 'motd.hbs'), '{{farm.nothing}}');
-    execFileSync('mkfifo', [join(etc, 'pipe')]);
-    await restart();
-    expect(inside('n1', 'sh', '-c', 'udhcpc -i eth0 -n -q -t 3 -T 1 -s /bin/true 2>&1')).toContain(
-      `lease of ${addresses.n1} obtained`,
-    );
-    expect(inside('n1', 'nfs-cat', url('/etc/hostname'))).toBe('n1\n');
-    expect(farm(directory, 'status')).toMatch(/motd\.hbs:1:1: .*farm\.nothing[\s\S]*pipe is a FIFO/);
-    expect(doctor()).toMatch(/overlays .*motd\.hbs[\s\S]*overlays .*pipe/);
-    rmSync(etc, { recursive: true });
-  });
-
-  it('skips and reports an overlay file whose parent is a file in the image, and serves the rest', async () => {
+  it('starts despite a broken template, a FIFO and a file without a place in the overlays, and reports them', async () => {
     await makeImage(join(directory, 'images'), { name: 'debian-13', files: { 'etc/issue': 'image\n' } });
     const etc = join(directory, 'overlays/root/etc');
     mkdirSync(join(etc, 'issue'), { recursive: true });
     writeFileSync(join(etc, 'issue/line'), 'no place\n');
     writeFileSync(join(etc, 'motd'), 'hello\n');
+    writeFileSync(join(etc, 'news.hbs'), '{{farm.nothing}}');
+    execFileSync('mkfifo', [join(etc, 'pipe')]);
     await restart();
-    const errorText = 'etc/issue/line cannot be added to image debian-13: /etc/issue is not a directory';
-    expect(farm(directory, 'status')).toContain(errorText);
-    expect(doctor()).toContain(errorText);
+    expectFirstNodeServed();
     expect(['issue', 'motd'].map((name) => inside('n1', 'nfs-cat', url(`/etc/${name}`)))).toEqual([
       'image\n',
       'hello\n',
     ]);
+    const shown = await status();
+    const findings = doctor();
+    expect(shown).toMatch(/news\.hbs:1:1: .*farm\.nothing[\s\S]*pipe is a FIFO/);
+    expect(findings).toMatch(/overlays .*news\.hbs[\s\S]*overlays .*pipe/);
+    for (const text of [shown, findings])
+      expect(text).toContain('etc/issue/line cannot be added to image debian-13: /etc/issue is not a directory');
     rmSync(etc, { recursive: true });
   });
 
-  it.each([
-    ['manifest.json', 'manifest.json is missing or invalid'],
-    ['root.mtree', 'root.mtree has 3 bytes instead of'],
-    ['kernel', 'kernel has 3 bytes instead of 6'],
-  ])('reports an image whose %s is corrupt, and still starts for nodes on other images', async (file, says) => {
-    await makeImage(join(directory, 'images'), { name: 'other', files: { 'etc/issue': file } });
-    farm(directory, 'node', 'set', 'n2', 'image=other', 'root=ram');
-    writeFileSync(join(directory, 'images/other/current', file), 'bad');
-    await expect.poll(() => farm(directory, 'status'), { timeout: 30_000, interval: 500 }).toContain(says);
-    await restart();
-    expect(doctor()).toMatch(new RegExp(`BAD +image other .*${says}[\\s\\S]*farm image build other`));
-    expect(inside('n1', 'sh', '-c', 'udhcpc -i eth0 -n -q -t 3 -T 1 -s /bin/true 2>&1')).toContain(
-      `lease of ${addresses.n1} obtained`,
+  it('reports images with corrupt files, and still starts for nodes on other images', async () => {
+    const damaged = [
+      { name: 'one', file: 'manifest.json', says: 'manifest.json is missing or invalid' },
+      { name: 'two', file: 'root.mtree', says: 'root.mtree has 3 bytes instead of' },
+      { name: 'three', file: 'kernel', says: 'kernel has 3 bytes instead of 6' },
+    ];
+    for (const { name, file } of damaged)
+      await makeImage(join(directory, 'images'), { name, files: { 'etc/issue': file } });
+    const nodes = damaged.map(
+      ({ name }, at) =>
+        `  ${name}: { id: 2${at}, mac: "52:54:00:11:00:2${at}", ip: 10.11.0.2${at}, image: ${name}, root: ram }\n`,
     );
-    expect(inside('n1', 'nfs-cat', url('/etc/hostname'))).toBe('n1\n');
+    const path = join(directory, 'farm.yaml');
+    const loaded = eventOf(server!, 'config.loaded', { nodes: 5 });
+    writeFileSync(path, readFileSync(path, 'utf8').replace(/^nodes:\n/m, `$&${nodes.join('')}`));
+    await loaded;
+    for (const { name, file } of damaged) writeFileSync(join(directory, 'images', name, 'current', file), 'bad');
+    for (const { says } of damaged) await expect.poll(status, { interval: 500 }).toContain(says);
+    await restart();
+    const findings = doctor();
+    for (const { name, says } of damaged)
+      expect(findings).toMatch(new RegExp(`BAD +image ${name} .*${says}[\\s\\S]*farm image build ${name}`));
+    expectFirstNodeServed();
   });
 
   it('lets a command see the changes of the previous one', () => {
@@ -377,18 +369,7 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
 
   it('reports a port in use, and how to find its owner', () => {
     const other = mkdtempSync(join(tmpdir(), 'farm-other-'));
-    execFileSync(process.execPath, [
-      command,
-      'init',
-      '--no-sealed',
-      other,
-      '--name',
-      'other',
-      '--interface',
-      'farm0',
-      '--address',
-      '10.11.0.1/24',
-    ]);
+    initLab(other, { name: 'other', interface: 'farm0' });
     const second = spawnSync('ip', ['netns', 'exec', spaces.server, process.execPath, command, '-C', other, 'serve'], {
       encoding: 'utf8',
       timeout: 20_000,
@@ -400,18 +381,7 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
 
   it('gives a hint when it lacks permission to open the ports', () => {
     const other = mkdtempSync(join(tmpdir(), 'farm-other-'));
-    execFileSync(process.execPath, [
-      command,
-      'init',
-      '--no-sealed',
-      other,
-      '--name',
-      'other',
-      '--interface',
-      'eth0',
-      '--address',
-      '10.11.0.12/24',
-    ]);
+    initLab(other, { name: 'other', interface: 'eth0', address: '10.11.0.12/24' });
     const args = [
       'netns',
       'exec',

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { command } from '../../support/farm-under-test.ts';
 import { makeImage } from '../../support/made-image.ts';
+import { initLab } from '../../support/new-farm.ts';
 import { inside, ip, type Line, makeSpaces, removeNamespaces } from './namespaces.ts';
 
 export type Pc = 'n1' | 'n2';
@@ -52,8 +53,7 @@ export class WiredRoom {
     }
     writeFileSync(join(this.top, 'lease'), leaseScript, { mode: 0o755 });
     writeFileSync(join(this.top, 'resolv.conf'), 'nameserver 198.51.100.53\n');
-    const init = ['init', this.directory, '--no-sealed', '--interface', 'br0', '--address', '10.11.0.1/24'];
-    execFileSync(process.execPath, [command, ...init]);
+    initLab(this.directory, { name: 'room', interface: 'br0' });
     const nodes = (['n1', 'n2'] as const).map(
       (pc, index) => `  ${pc}: { id: ${index + 1}, mac: "${macs[pc]}", ip: ${addresses[pc]} }\n`,
     );

@@ -1,5 +1,5 @@
 // Tests home creation by farm serve in a shared path, and the checks of farm doctor.
-import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import {
   appendFileSync,
@@ -24,6 +24,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } 
 import { loadFarm } from '../../../src/config/config.ts';
 import { homeFindings } from '../../../src/users/home-findings.ts';
 import { makeImage } from '../../support/made-image.ts';
+import { initLab } from '../../support/new-farm.ts';
 import { ip, makeSpaces, removeNamespaces } from '../support/namespaces.ts';
 
 const command = fileURLToPath(new URL('../../../bin/farm', import.meta.url));
@@ -41,17 +42,7 @@ beforeAll(() => {
 });
 beforeEach(() => {
   directory = mkdtempSync(join(top, 'farm-'));
-  execFileSync(command, [
-    'init',
-    directory,
-    '--no-sealed',
-    '--name',
-    'lab',
-    '--interface',
-    'eth1',
-    '--address',
-    '10.11.0.1/24',
-  ]);
+  initLab(directory);
 });
 afterEach(stop);
 afterAll(() => {

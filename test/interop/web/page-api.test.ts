@@ -10,6 +10,7 @@ import { Tokens } from '../../../src/web/tokens.ts';
 import { command, farm } from '../../support/farm-under-test.ts';
 import { operations } from '../../support/page-operations.ts';
 import { type SimulatedRoom, serverAddress, simulateRoom } from '../../support/simulated-room.ts';
+import { outputInProcess } from '../support/in-process.ts';
 
 let room: SimulatedRoom;
 let bearer: readonly string[];
@@ -56,12 +57,14 @@ function cookieOf(credentials: object): readonly string[] {
   return ['-H', `Cookie: other=1; ${cookie}`];
 }
 
-const newToken = (): string => JSON.parse(farm(room.directory, 'page', 'token', '--json')).token;
-const bootOfFirst = (): string => JSON.parse(farm(room.directory, 'boot', '--json'))[0].action;
+const ask = async (...words: readonly string[]) =>
+  JSON.parse(await outputInProcess(room.directory, ...words, '--json'));
+const newToken = async (): Promise<string> => (await ask('page', 'token')).token;
+const bootOfFirst = async (): Promise<string> => (await ask('boot'))[0].action;
 
 beforeAll(async () => {
   room = await simulateRoom({ nodes: 2, jobsEach: 1, settings: 'tls: {}\npage: { group: teachers }' });
-  bearer = ['-H', `Authorization: Bearer ${newToken()}`];
+  bearer = ['-H', `Authorization: Bearer ${await newToken()}`];
 });
 
 afterAll(() => room?.end());
@@ -80,7 +83,7 @@ describe('without a login', () => {
     expect(curl(`${http}/metrics`).body).toContain('farm_node_up{node="n2"} 1\n');
   });
 
-  it('only the session, the room, its events and the API description are public', () => {
+  it('only the session, the room, its events and the API description are public', async () => {
     const open = operations.filter(({ isOpen }) => isOpen).map(({ method, path }) => `${method} ${path}`);
     expect(open).toEqual(['GET /session', 'POST /session', 'GET /room', 'GET /events', 'GET /openapi.json']);
     for (const { method, path } of operations.filter(({ isOpen }) => !isOpen)) {
@@ -89,7 +92,7 @@ describe('without a login', () => {
         path,
       ).toBe('401 page.login');
     }
-    expect(bootOfFirst()).toBe('default');
+    expect(await bootOfFirst()).toBe('default');
   });
 
   it('the web UI’s local socket accepts no control socket commands', () => {
@@ -98,12 +101,12 @@ describe('without a login', () => {
 });
 
 describe('a login', () => {
-  it('is ignored over plain HTTP from another machine, whatever the headers claim', () => {
+  it('is ignored over plain HTTP from another machine, whatever the headers claim', async () => {
     const claims = ['-H', 'X-Forwarded-Proto: https', '-H', 'X-Forwarded-For: 127.0.0.1'];
     expect(refusal(`${http}/api/v1/boot`, ...bearer, ...claims, ...localBoot)).toBe('403 page.exposed');
-    expect(refusal(`${http}/api/v1/session`, ...json({ token: newToken() }))).toBe('403 page.exposed');
+    expect(refusal(`${http}/api/v1/session`, ...json({ token: await newToken() }))).toBe('403 page.exposed');
     expect(JSON.parse(curl(`${http}/api/v1/room`, ...bearer).body).jobs).toEqual({});
-    expect(bootOfFirst()).toBe('default');
+    expect(await bootOfFirst()).toBe('default');
   });
 
   it.each([
@@ -112,22 +115,22 @@ describe('a login', () => {
     ['Origin: null', '403 page.origin'],
     ['Sec-Fetch-Site: same-site', '403 page.origin'],
     ['Content-Type: text/plain', '400 page.invalid'],
-  ])('cannot make changes in a request with "%s"', (header, refused) => {
-    expect(refusal(`${https}/api/v1/boot`, ...cookieOf({ token: newToken() }), '-H', header, ...localBoot)).toBe(
+  ])('cannot make changes in a request with "%s"', async (header, refused) => {
+    expect(refusal(`${https}/api/v1/boot`, ...cookieOf({ token: await newToken() }), '-H', header, ...localBoot)).toBe(
       refused,
     );
-    expect(bootOfFirst()).toBe('default');
+    expect(await bootOfFirst()).toBe('default');
   });
 
-  it('cannot make changes after logout or expiry, and its link cannot be reused', () => {
-    const token = newToken();
+  it('cannot make changes after logout or expiry, and its link cannot be reused', async () => {
+    const token = await newToken();
     const cookie = cookieOf({ token });
     expect(refusal(`${https}/api/v1/session`, ...json({ token }))).toBe('401 page.login');
     expect(curl(`${https}/api/v1/logout`, ...cookie, ...json({})).head).toContain('Max-Age=0');
     const ended = new Tokens(room.directory).create({ user: 'ann', until: Date.now() - 1 }, 0);
     for (const old of [cookie, ['-H', `Cookie: farm-lab=${ended}`]])
       expect(refusal(`${https}/api/v1/boot`, ...old, ...localBoot)).toBe('401 page.login');
-    expect(bootOfFirst()).toBe('default');
+    expect(await bootOfFirst()).toBe('default');
   });
 
   it.each([
@@ -142,15 +145,15 @@ describe('a login', () => {
     ['/nodes/n1/console', { line: '' }, '409 page.refused'],
     ['/classes/class-7a/hand-out', { folder: 'task' }, '403 page.forbidden'],
     ['/wipe', {}, '404 page.unknown'],
-  ])('is refused %s %j', (path, body, refused) => {
+  ])('is refused %s %j', async (path, body, refused) => {
     const before = readFileSync(join(room.directory, 'farm.yaml'), 'utf8');
     expect(refusal(`${https}/api/v1${path}`, ...bearer, ...json(body))).toBe(refused);
-    expect([bootOfFirst(), readFileSync(join(room.directory, 'farm.yaml'), 'utf8')]).toEqual(['default', before]);
+    expect([await bootOfFirst(), readFileSync(join(room.directory, 'farm.yaml'), 'utf8')]).toEqual(['default', before]);
   });
 
   it('can send commands by HTTPS, or by HTTP from the server itself, and they are logged', async () => {
     expect(curl(`${https}/api/v1/boot`, ...bearer, ...localBoot).status).toBe(200);
-    expect(bootOfFirst()).toBe('local');
+    expect(await bootOfFirst()).toBe('local');
     expect(
       await room.server.heard('page.order', ({ path, refused }) => path === '/api/v1/boot' && refused === undefined),
     ).toMatchObject({
@@ -166,11 +169,11 @@ describe('a login', () => {
         ...json({ nodes: ['n1'], action: 'default' }),
       ).status,
     ).toBe(200);
-    expect(bootOfFirst()).toBe('default');
+    expect(await bootOfFirst()).toBe('default');
   });
 
   it('receives room events until it is revoked', async () => {
-    const token = newToken();
+    const token = await newToken();
     const events = spawn('ip', [...curlWords(`${https}/api/v1/events`), '-N', '-H', `Authorization: Bearer ${token}`], {
       stdio: ['ignore', 'pipe', 'inherit'],
     });
@@ -256,10 +259,10 @@ describe('behind nginx', () => {
     );
   });
 
-  it('a login is valid over HTTPS but not HTTP, although both reach farm from 127.0.0.1', () => {
-    expect(curl(`${https}/api/v1/history`, ...cookieOf({ token: newToken() }), '-H', `Origin: ${https}`).status).toBe(
-      200,
-    );
+  it('a login is valid over HTTPS but not HTTP, although both reach farm from 127.0.0.1', async () => {
+    expect(
+      curl(`${https}/api/v1/history`, ...cookieOf({ token: await newToken() }), '-H', `Origin: ${https}`).status,
+    ).toBe(200);
     expect(refusal(`${http}/api/v1/history`, ...bearer, '-H', 'X-Forwarded-Proto: https')).toBe('403 page.exposed');
   });
 

@@ -17,7 +17,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, expect, it } from 'vitest';
 import { removeTree } from '../../../../src/base/files/remove-tree.ts';
 import { makeKey } from '../../../../src/config/edit/key-file.ts';
 import { arrangeFolders } from '../../../../src/features/school/folders.ts';
@@ -25,10 +25,8 @@ import { handoutsSchema, reportSchema } from '../../../../src/features/school/pa
 import { fillAwkwardly } from '../../../support/awkward-home.ts';
 import { command } from '../../../support/farm-under-test.ts';
 import { makeImage } from '../../../support/made-image.ts';
+import { runInProcess } from '../../support/in-process.ts';
 import { ip, makeSpaces, removeNamespaces, ServiceProcess } from '../../support/namespaces.ts';
-
-// Each test starts the command several times, which is slow on a busy machine.
-vi.setConfig({ testTimeout: 180_000 });
 
 const uids = { bhart: 1001, nia: 1002, erik: 1003, ana: 1004 };
 type Login = keyof typeof uids;
@@ -65,19 +63,19 @@ function as(login: Login, line: string): void {
 }
 
 function farm(...args: readonly string[]) {
-  return spawnSync(process.execPath, [command, '-C', directory, 'user', ...args], { encoding: 'utf8' });
+  return runInProcess(directory, 'user', ...args);
 }
 
-function transfer(what: 'hand-out' | 'collect', ...more: readonly string[]) {
-  const { status, stdout, stderr } = farm(what, 'bhart', '7a', 'task', '--json', ...more);
+async function transfer(what: 'hand-out' | 'collect', ...more: readonly string[]) {
+  const { status, stdout, stderr } = await farm(what, 'bhart', '7a', 'task', '--json', ...more);
   expect(stderr).toBe('');
   const report = reportSchema.parse(JSON.parse(stdout));
   const [nia, erik] = report.pupils;
   return { status, ...report, nia, erik };
 }
 
-function handedOut() {
-  return handoutsSchema.parse(JSON.parse(farm('handouts', 'bhart', '7a', '--json').stdout)).handedOut;
+async function handedOut() {
+  return handoutsSchema.parse(JSON.parse((await farm('handouts', 'bhart', '7a', '--json')).stdout)).handedOut;
 }
 
 /** Kills a transfer as soon as it has made `path`. */
@@ -105,31 +103,31 @@ beforeEach(() => {
 });
 afterEach(() => removeTree(directory));
 
-it('gives each pupil of the class an own copy, and collects each time into a new folder', () => {
-  expect(farm('hand-out', 'bhart', '07A', '/home/bhart/task/')).toMatchObject({
+it('gives each pupil of the class an own copy, and collects each time into a new folder', async () => {
+  expect(await farm('hand-out', 'bhart', '07A', '/home/bhart/task/')).toMatchObject({
     status: 0,
     stdout: `nia   2 copied\nerik  2 copied\n2 of 2 pupils: ${handout}\n`,
   });
   const { uid, gid, mode } = lstatSync(homes(`nia/${handout}/sheet`));
   expect([uid, gid, mode & 0o7777, names('ana')]).toEqual([uids.nia, uids.nia, 0o755, '']);
   as('nia', `echo answer >${handout}/sheet; touch -d @1700000000 ${handout}/sheet`);
-  expect(farm('handouts', 'bhart', '7a').stdout).toBe('FOLDER  PUPILS\ntask    2\n');
+  expect((await farm('handouts', 'bhart', '7a')).stdout).toBe('FOLDER  PUPILS\ntask    2\n');
 
-  expect(transfer('collect')).toMatchObject({ status: 0, folder: '/home/bhart/Collected/class-7a/task' });
+  expect(await transfer('collect')).toMatchObject({ status: 0, folder: '/home/bhart/Collected/class-7a/task' });
   const collected = lstatSync(homes('bhart/Collected/class-7a/task/nia/sheet'));
   expect([collected.uid, collected.mode & 0o7777, collected.mtimeMs]).toEqual([uids.bhart, 0o644, 1.7e12]);
   as('bhart', 'echo marked >>Collected/class-7a/task/nia/sheet');
-  expect(transfer('collect').folder).toBe('/home/bhart/Collected/class-7a/task-2');
+  expect((await transfer('collect')).folder).toBe('/home/bhart/Collected/class-7a/task-2');
   const sheets = ['bhart/Collected/class-7a/task/nia', 'bhart/Collected/class-7a/task-2/nia', `nia/${handout}`];
   expect(sheets.map((folder) => text(`${folder}/sheet`))).toEqual(['answer\nmarked\n', 'answer\n', 'answer\n']);
   expect([text('bhart/Collected/class-7a/task/erik/data/größe'), names('')]).toEqual(['1\n', 'ana bhart erik nia']);
 });
 
-it('handing out again adds what is missing, and replaces nothing', () => {
-  transfer('hand-out');
+it('handing out again adds what is missing, and replaces nothing', async () => {
+  await transfer('hand-out');
   as('nia', `cd ${handout}; echo answer >sheet; rm -r data; echo mine >hint`);
   as('bhart', 'echo hint >task/hint; ln -s sheet task/link');
-  expect(transfer('hand-out')).toMatchObject({
+  expect(await transfer('hand-out')).toMatchObject({
     status: 1,
     leftOut: ['link: a symbolic link'],
     nia: { copied: 1, kept: 2 },
@@ -139,83 +137,86 @@ it('handing out again adds what is missing, and replaces nothing', () => {
   expect(files.map((name) => text(`nia/${handout}/${name}`))).toEqual(['answer\n', 'mine\n', '1\n']);
 });
 
-it('two folders of the same name both arrive, and are listed and collected apart', () => {
+it('two folders of the same name both arrive, and are listed and collected apart', async () => {
   as('bhart', 'mkdir -p Physics/task; echo stone >Physics/task/sheet');
-  transfer('hand-out');
+  await transfer('hand-out');
   for (const row of ['1 copied', '0 copied, 1 kept'])
-    expect(farm('hand-out', 'bhart', '7a', 'Physics/task').stdout).toContain(
+    expect((await farm('hand-out', 'bhart', '7a', 'Physics/task')).stdout).toContain(
       `${row}\n2 of 2 pupils: Handouts/bhart/Physics-task\n`,
     );
-  expect(handedOut().map(({ name }) => name)).toEqual(['Physics-task', 'task']);
-  farm('collect', 'bhart', '7a', 'Physics/task');
+  expect((await handedOut()).map(({ name }) => name)).toEqual(['Physics-task', 'task']);
+  await farm('collect', 'bhart', '7a', 'Physics/task');
   expect(text('bhart/Collected/class-7a/Physics-task/nia/sheet')).toBe('stone\n');
 });
 
 it.each(['with', 'without'])(
   '%s receipts, a sheet that a pupil filled in is fine, but a corrected one fails',
-  (how) => {
+  async (how) => {
     const forget = () => how === 'without' && rmSync(join(directory, 'state/handouts'), { recursive: true });
-    transfer('hand-out');
+    await transfer('hand-out');
     as('nia', `echo answer >${handout}/sheet`);
     forget();
-    expect(transfer('hand-out').status).toBe(0);
+    expect((await transfer('hand-out')).status).toBe(0);
     as('bhart', 'chmod u+w task/sheet; echo Question >task/sheet');
     forget();
-    expect(farm('hand-out', 'bhart', '7a', 'task')).toMatchObject({
+    expect(await farm('hand-out', 'bhart', '7a', 'task')).toMatchObject({
       status: 1,
       stdout: `0 of 2 pupils: ${handout}\n`,
       stderr: expect.stringMatching(/erik: already has a different sheet\n.*new name/),
     });
     as('bhart', 'echo hint >task/hint');
-    expect(farm('hand-out', 'bhart', '7a', 'task').stdout).toContain('0 of 2 pupils, and 2 in part');
+    expect((await farm('hand-out', 'bhart', '7a', 'task')).stdout).toContain('0 of 2 pupils, and 2 in part');
     expect(text(`nia/${handout}/sheet`)).toBe('answer\n');
   },
 );
 
-it("a teacher's hidden files go out only on request, and a pupil's are collected", () => {
+it("a teacher's hidden files go out only on request, and a pupil's are collected", async () => {
   as('bhart', 'cd task; mkdir .git; touch .git/HEAD sheet~ "#sheet#" data/.key.swp; chmod 600 sheet');
-  expect(farm('hand-out', 'bhart', '7a', 'task', '--dry-run').stdout).toBe(
+  expect((await farm('hand-out', 'bhart', '7a', 'task', '--dry-run')).stdout).toBe(
     `sheet\ndata/größe\n2 files would go to ${handout}\n`,
   );
   expect(names('nia')).toBe('');
-  expect(transfer('hand-out')).toMatchObject({
+  expect(await transfer('hand-out')).toMatchObject({
     status: 0,
     hidden: ['#sheet#', '.git', 'sheet~', 'data/.key.swp'],
     ownerOnly: ['sheet'],
     nia: { copied: 2 },
   });
-  expect(transfer('hand-out', '--hidden').nia?.copied).toBe(4);
-  expect(transfer('collect').nia?.copied).toBe(6);
+  expect((await transfer('hand-out', '--hidden')).nia?.copied).toBe(4);
+  expect((await transfer('collect')).nia?.copied).toBe(6);
 });
 
-it('an empty folder can be handed out and collected, but nothing else that copies no file is a success', () => {
+it('an empty folder can be handed out and collected, but nothing else that copies no file is a success', async () => {
   as('bhart', 'rm -rf task/*; touch task/.sheet');
-  expect(transfer('hand-out')).toMatchObject({ status: 1, nia: { failed: 'every file of the folder is left out' } });
+  expect(await transfer('hand-out')).toMatchObject({
+    status: 1,
+    nia: { failed: 'every file of the folder is left out' },
+  });
   as('bhart', 'rm task/.sheet');
-  expect(farm('hand-out', 'bhart', '7a', 'task')).toMatchObject({
+  expect(await farm('hand-out', 'bhart', '7a', 'task')).toMatchObject({
     status: 0,
     stderr: expect.stringContaining('empty'),
   });
-  expect(transfer('collect')).toMatchObject({ status: 0, nia: { empty: true } });
-  expect(farm('collect', 'bhart', '7a', 'task').stderr).toMatch(/^(\w+: the folder is empty\n)+$/);
+  expect(await transfer('collect')).toMatchObject({ status: 0, nia: { empty: true } });
+  expect((await farm('collect', 'bhart', '7a', 'task')).stderr).toMatch(/^(\w+: the folder is empty\n)+$/);
   const config = join(directory, 'farm.yaml');
   writeFileSync(config, readFileSync(config, 'utf8').replaceAll('class: 7a, quota', 'class: 8a, quota'));
-  expect(transfer('hand-out')).toMatchObject({ status: 1, pupils: [] });
+  expect(await transfer('hand-out')).toMatchObject({ status: 1, pupils: [] });
 });
 
 it('a handout or collection that is killed stays marked, and can be repeated', async () => {
   as('bhart', 'seq -f task/page%g 4900 | xargs touch');
   await interrupt('hand-out', `nia/${handout}/page1`);
-  expect(handedOut()).toMatchObject([{ incomplete: 1 }]);
+  expect(await handedOut()).toMatchObject([{ incomplete: 1 }]);
   as('bhart', 'rm task/page*');
-  transfer('hand-out');
-  expect(handedOut()).toMatchObject([{ pupils: 2, incomplete: 0 }]);
+  await transfer('hand-out');
+  expect(await handedOut()).toMatchObject([{ pupils: 2, incomplete: 0 }]);
 
   as('nia', `seq -f ${handout}/page%g 4900 | xargs touch`);
   await interrupt('collect', 'bhart/Collected/class-7a/task.incomplete/erik');
   expect(names('bhart/Collected/class-7a')).toBe('task.incomplete');
   as('nia', `rm ${handout}/page*`);
-  expect(transfer('collect').status).toBe(0);
+  expect((await transfer('collect')).status).toBe(0);
   expect(names('bhart/Collected/class-7a')).toBe('task task.incomplete');
 });
 
@@ -223,23 +224,27 @@ it.each([
   ['ln -s ../ana Handouts', 'Handouts is not a folder'],
   ['mkdir -p Handouts/bhart; ln -s ../../../ana Handouts/bhart/task', `${handout} is not a folder`],
   ['mkfifo Handouts', 'Handouts is not a folder'],
-])('after "%s" only that pupil gets and gives nothing', (line, failed) => {
+])('after "%s" only that pupil gets and gives nothing', async (line, failed) => {
   as('ana', 'mkdir -p bhart/task; echo secret | tee diary >bhart/task/diary');
   as('nia', line);
-  expect(transfer('hand-out')).toMatchObject({ status: 1, nia: { failed }, erik: { copied: 2 } });
-  expect(transfer('collect')).toMatchObject({ status: 1, nia: { copied: 0 }, erik: { copied: 2 } });
+  expect(await transfer('hand-out')).toMatchObject({ status: 1, nia: { failed }, erik: { copied: 2 } });
+  expect(await transfer('collect')).toMatchObject({ status: 1, nia: { copied: 0 }, erik: { copied: 2 } });
   expect([names('ana'), names('ana/bhart/task')]).toEqual(['bhart diary', 'diary']);
   expect(names('bhart/Collected/class-7a/task')).toBe('erik');
 });
 
-it('handing out writes through no link inside the folder', () => {
+it('handing out writes through no link inside the folder', async () => {
   as('nia', `mkdir -p ${handout}; cd ${handout}; ln -s ${homes('ana')} data; ln -s ${homes('ana/new')} sheet`);
-  expect(transfer('hand-out').nia).toMatchObject({ copied: 0, kept: 1, leftOut: [expect.stringMatching(/^data\//)] });
+  expect((await transfer('hand-out')).nia).toMatchObject({
+    copied: 0,
+    kept: 1,
+    leftOut: [expect.stringMatching(/^data\//)],
+  });
   expect(names('ana')).toBe('');
 });
 
-it('collecting names what it leaves out, and takes the rest', () => {
-  transfer('hand-out');
+it('collecting names what it leaves out, and takes the rest', async () => {
+  await transfer('hand-out');
   as('ana', 'echo secret >diary');
   execFileSync('ln', [homes('ana/diary'), homes(`nia/${handout}/hard`)]);
   as(
@@ -247,7 +252,7 @@ it('collecting names what it leaves out, and takes the rest', () => {
     `cd ${handout}; ln -s ${homes('ana/diary')} soft; mkfifo fifo; truncate -s 1T huge; truncate -s 50M sparse
      echo bytes >"$(printf 'a\\377\\033\\nb')"; mkdir -p ${'d/'.repeat(300)}`,
   );
-  const { status, nia, erik } = transfer('collect');
+  const { status, nia, erik } = await transfer('collect');
   expect([status, nia?.copied, erik?.leftOut]).toEqual([1, 4, []]);
   expect(nia?.leftOut).toEqual([
     'fifo: neither a file nor a folder',
@@ -263,21 +268,25 @@ it('collecting names what it leaves out, and takes the rest', () => {
   expect(names(`nia/${handout}`)).toContain('fifo hard huge sheet soft sparse');
 });
 
-it('a pupil whose quota is full is named, gets nothing, and catches up later', () => {
+it('a pupil whose quota is full is named, gets nothing, and catches up later', async () => {
   configure({ nia: '1m', erik: '1m' });
   as('nia', 'head -c 1020k /dev/urandom >film');
-  expect(transfer('hand-out')).toMatchObject({ status: 1, nia: { failed: 'the quota is full' }, erik: { copied: 2 } });
+  expect(await transfer('hand-out')).toMatchObject({
+    status: 1,
+    nia: { failed: 'the quota is full' },
+    erik: { copied: 2 },
+  });
   expect(names('nia')).toBe('film');
   as('nia', 'rm film');
-  expect(transfer('hand-out')).toMatchObject({ status: 0, nia: { copied: 2 }, erik: { copied: 0, kept: 2 } });
+  expect(await transfer('hand-out')).toMatchObject({ status: 0, nia: { copied: 2 }, erik: { copied: 0, kept: 2 } });
 });
 
-it("one pupil can fill neither the teacher's quota nor the share of another pupil", () => {
+it("one pupil can fill neither the teacher's quota nor the share of another pupil", async () => {
   configure({ bhart: '2m' });
-  transfer('hand-out');
+  await transfer('hand-out');
   as('nia', `cd ${handout}; head -c 100k /dev/urandom >0; for n in $(seq 50); do ln 0 $n; done`);
   as('erik', `head -c 300k /dev/urandom >${handout}/drawing`);
-  const { nia, erik } = transfer('collect');
+  const { nia, erik } = await transfer('collect');
   expect([erik?.copied, erik?.leftOut]).toEqual([3, []]);
   expect([nia?.copied, nia?.leftOut[0], nia?.leftOut.at(-1)]).toEqual([
     8,
@@ -285,23 +294,23 @@ it("one pupil can fill neither the teacher's quota nor the share of another pupi
     'and 35 more',
   ]);
   as('bhart', 'head -c 2m /dev/urandom >film');
-  expect(farm('collect', 'bhart', '7a', 'task')).toMatchObject({
+  expect(await farm('collect', 'bhart', '7a', 'task')).toMatchObject({
     status: 2,
     stderr: expect.stringContaining('quota of bhart'),
   });
   expect(names('bhart/Collected/class-7a')).toBe('task');
 });
 
-it("the server's reserve stays free, and a missing home is named", () => {
+it("the server's reserve stays free, and a missing home is named", async () => {
   configure({}, '900000g');
   rmSync(homes('erik'), { recursive: true });
-  expect(transfer('hand-out')).toMatchObject({
+  expect(await transfer('hand-out')).toMatchObject({
     nia: { failed: "the server's disk is full" },
     erik: { failed: 'the home of erik does not exist yet' },
   });
 });
 
-it('refuses other classes, and folders that are not in the home of the teacher', () => {
+it('refuses other classes, and folders that are not in the home of the teacher', async () => {
   as('bhart', 'ln -s ../ana other');
   for (const [args, message] of [
     ['hand-out bhart 8a task', 'bhart does not teach 8a'],
@@ -312,7 +321,7 @@ it('refuses other classes, and folders that are not in the home of the teacher',
     ['hand-out bhart 7a task --max-size 8k', 'too large'],
     ['collect bhart 7a task', 'no pupil of 7a has'],
   ] as const) {
-    const { status, stderr } = farm(...args.split(' '));
+    const { status, stderr } = await farm(...args.split(' '));
     expect([status, stderr], args).toEqual([2, expect.stringContaining(message)]);
   }
   expect([names('nia'), names('bhart')]).toEqual(['', 'other task']);
@@ -339,11 +348,11 @@ it('works with only the capabilities of a service that is not root', () => {
   expect(lstatSync(homes('bhart/Collected/class-7a/task/nia/sheet')).uid).toBe(uids.bhart);
 });
 
-it('removes what a killed command has left, but not the files of one that runs', () => {
+it('removes what a killed command has left, but not the files of one that runs', async () => {
   const names = ['0'.repeat(16), '1'.repeat(16), 'of-homes'].map((end) => `.farm-copy-${end}`);
   for (const name of names) mkdirSync(homes(`${name}/new`), { recursive: true });
   for (const name of names.slice(1)) utimesSync(homes(name), 1, 1);
-  transfer('hand-out');
+  await transfer('hand-out');
   expect(names.map((name) => existsSync(homes(name)))).toEqual([true, false, true]);
 });
 
@@ -380,7 +389,7 @@ it('a node sees the copies at once, and the running server counts them in the qu
     writeFileSync(join(directory, 'drawing'), Buffer.alloc(300 * 1024, 1));
     expect(nfs('nfs-cp', join(directory, 'drawing'), url('first')).status).toBe(0);
     as('bhart', 'head -c 500k /dev/urandom >task/film');
-    expect(transfer('hand-out').status).toBe(0);
+    expect((await transfer('hand-out')).status).toBe(0);
     expect(nfs('nfs-cat', url(`${handout}/sheet`)).stdout).toBe('question\n');
     expect(nfs('nfs-cp', join(directory, 'drawing'), url('second')).status).not.toBe(0);
     await server.heard('quota.reached', ({ uid }) => uid === uids.nia);
@@ -391,14 +400,14 @@ it('a node sees the copies at once, and the running server counts them in the qu
   }
 });
 
-it("nothing in a pupil's home stops a handout, a collection, a quota scan or its archiving", () => {
+it("nothing in a pupil's home stops a handout, a collection, a quota scan or its archiving", async () => {
   configure({ bhart: '100m', nia: '100m' });
   as('nia', `mkdir -p ${handout}`);
   fillAwkwardly(homes(`nia/${handout}`), uids.nia);
-  expect(transfer('hand-out').status).toBe(0);
-  expect(transfer('collect')).toMatchObject({ status: 1, erik: { copied: 2 } });
+  expect((await transfer('hand-out')).status).toBe(0);
+  expect(await transfer('collect')).toMatchObject({ status: 1, erik: { copied: 2 } });
   expect(text('bhart/Collected/class-7a/task/nia/thesis')).toBe('text');
-  expect(farm('usage')).toMatchObject({ status: 0, stdout: expect.stringContaining('nia') });
+  expect(await farm('usage')).toMatchObject({ status: 0, stdout: expect.stringContaining('nia') });
   const leavers = [{ login: 'nia', uid: uids.nia, shared: '/home', within: 'nia' }];
   expect(arrangeFolders({ directory, leavers, classes: [] }).archived).toEqual(['/home/nia']);
 });

@@ -1,5 +1,5 @@
 // A real `farm serve` and machines on a switch, in network namespaces. The machines do with wg(8) what the initramfs does.
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -12,6 +12,7 @@ import { run } from '../../../../src/base/processes.ts';
 import { tunnelAddress, tunnelPort } from '../../../../src/cluster/tunnel.ts';
 import { RecordReader } from '../../../../src/protocols/rpc/record.ts';
 import { makeImage } from '../../../support/made-image.ts';
+import { initLab } from '../../../support/new-farm.ts';
 import { Nfs3Client } from '../../../support/nfs3-client.ts';
 import { marked } from '../../../support/rpc-client.ts';
 import type { SoftwareTpm } from '../../../support/software-tpm.ts';
@@ -43,7 +44,7 @@ export class SealedFarm {
     ip('-n', this.space, 'link', 'add', 'eth1', 'address', '02:00:00:00:00:01', 'type', 'bridge');
     ip('-n', this.space, 'address', 'add', `${serverAddress}/24`, 'dev', 'eth1');
     ip('-n', this.space, 'link', 'set', 'eth1', 'up');
-    execFileSync(command, ['init', this.directory, '--interface', 'eth1', '--address', `${serverAddress}/24`]);
+    initLab(this.directory, { address: `${serverAddress}/24`, switches: {} });
     this.configure(config);
     const files = { 'etc/passwd': 'root:x:0:0::/root:/bin/sh\n', 'etc/issue': 'Debian\n', 'var/tmp/README': '' };
     this.version = await makeImage(join(this.directory, 'images'), {
