@@ -54,7 +54,8 @@ export class Desktop {
   }
 
   logIn() {
-    this.#program = spawn(process.execPath, ['-e', userProgram], { stdio: 'ignore' }).pid;
+    // In a session of its own, it waits less for this machine's other programs, which would make it look busy.
+    this.#program = spawn(process.execPath, ['-e', userProgram], { stdio: 'ignore', detached: true }).pid;
     rmSync(join(this.#directory, 'sessions/c1'));
     writeFileSync(join(this.#directory, 'sessions/2'), 'UID=1000\nCLASS=user\nSTATE=active\nSEAT=seat0\nTYPE=x11\n');
     writeFileSync(join(this.#directory, 'users/1000'), 'SEATS=seat0\n');

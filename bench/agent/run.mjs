@@ -1,8 +1,8 @@
 // npm run bench:agent: measures the CPU time of agents that have no jobs, on desktop PCs made of namespaces. All farms
 // run at the same time, first at their login screens and then with a user. Needs root, and takes about five minutes.
 //
-// Options: [--nodes 1,3] [--against COMMIT|CHECKOUT] [--against-node PATH] [--bare] [--sealed] [--processes 200]
-// --nodes: the sizes of the farms. Dozens of agents need a large machine; two CPUs can stop responding.
+// Options: [--nodes 1,30] [--against COMMIT|CHECKOUT] [--against-node PATH] [--bare] [--sealed] [--processes 200]
+// --nodes: the sizes of the farms. Each has one real agent, and its other nodes are simulated.
 // --against: another build, which is measured in the same run; 306e3e85 is 0.6.0
 // --against-node: the Node.js for that build's agent; by default the one that runs this benchmark
 // --bare: also measure a program that only does an agent's input and output
@@ -23,7 +23,7 @@ import { Desktop } from './desktop.mjs';
 import { AgentFarm } from './farm.mjs';
 
 const { values } = readOptions(import.meta.url, {
-  nodes: { type: 'string', default: '1,3', check: listOf(between(1, 250)) },
+  nodes: { type: 'string', default: '1,30', check: listOf(between(1, 250)) },
   against: { type: 'string' },
   'against-node': { type: 'string', default: process.execPath },
   processes: { type: 'string', default: '200', check: between(1, 5000) },
@@ -52,6 +52,7 @@ enterOwnNamespaces();
 const scratch = '/run/netns/scratch';
 execFileSync('mount', ['--mkdir', '-t', 'tmpfs', 'tmpfs', '/run/netns']);
 mkdirSync(scratch);
+execFileSync('ip', ['link', 'set', 'lo', 'up']);
 const cgroupsTop = execFileSync('findmnt', ['-nfo', 'TARGET', '-t', 'cgroup2'], { encoding: 'utf8' }).trim();
 const places = { scratch, desktop: join(scratch, 'desktop'), cgroups: mkdtempSync(join(cgroupsTop, 'farm-bench-')) };
 const desktop = new Desktop(places.desktop);
