@@ -1,7 +1,7 @@
 // Nodes built from namespaces and the image's root on the host kernel, so jobs migrate at native speed. Only root's
 // programs can migrate: for other users CRIU needs CAP_SYS_RESOURCE, which containers lack.
 
-import { type ChildProcessWithoutNullStreams, execFileSync, spawn } from 'node:child_process';
+import { type ChildProcess, type ChildProcessWithoutNullStreams, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
   chmodSync,
@@ -23,8 +23,9 @@ import { pathToFileURL } from 'node:url';
 import { cgroupsTop } from '../../src/agent/jobs/proc/cgroups.ts';
 import { Cgroup } from '../../src/agent/jobs/self-contained/criu/cgroup.ts';
 import type { AdoptMode } from '../../src/agent/settings/openmosix-config.ts';
+import { errorMessage } from '../../src/base/errors.ts';
 import { bundle, type Line } from '../interop/support/namespaces.ts';
-import { limitCpu } from './cpu-quota.ts';
+import { type CpuQuota, limitCpu } from './cpu-quota.ts';
 import { sharedImages, top } from './farm-under-test.ts';
 import type { SealState } from './seal-server.ts';
 
@@ -86,6 +87,28 @@ exec 9<>/dev/tcp/127.0.0.1/7100
 echo "\${0##*/} $*" >&9
 cat <&9`;
 
+/** Time for a keeper or an agent to start on a busy host. */
+const startTimeoutMs = 180_000;
+
+/** Waits for `ready`. Throws if the process ends first or takes too long. `detail` is added to the error. */
+async function started(name: string, child: ChildProcess, ready: Promise<unknown>, detail = () => ''): Promise<void> {
+  const signal = AbortSignal.timeout(startTimeoutMs);
+  const ended = once(child, 'exit', { signal }).then(
+    ([status, killer]) => `has ended with ${status ?? killer}`,
+    (error: unknown) => `has not started: ${errorMessage(error)}`,
+  );
+  const failure = await Promise.race([ready.then(() => undefined), ended]);
+  if (failure !== undefined) throw new Error(`${name} ${failure}${detail()}`);
+}
+
+const below = (path: string): readonly string[] =>
+  existsSync(path)
+    ? readdirSync(path, { withFileTypes: true }).flatMap((each) =>
+        each.isDirectory() ? [...below(join(path, each.name)), join(path, each.name)] : [],
+      )
+    : [];
+
+/** If it throws, it has ended all that it has started, which would otherwise keep vitest from exiting. */
 export async function startNativeNodes(options: NativeOptions = {}): Promise<NativeNodes> {
   const {
     root = join(sharedImages, 'debian-13', 'current', 'root'),
@@ -97,6 +120,15 @@ export async function startNativeNodes(options: NativeOptions = {}): Promise<Nat
     adopt = 'all',
   } = options;
   const shared = mkdtempSync(join(tmpdir(), 'farm-native-'));
+  const groups = join(cgroupsTop(), `farm-native-${process.pid}`);
+  const quotas: CpuQuota[] = [];
+  await using unlessStarted = new AsyncDisposableStack();
+  unlessStarted.defer(async () => {
+    await new Cgroup(groups).kill();
+    for (const path of [...below(groups), groups]) await new Cgroup(path).remove();
+    for (const quota of quotas) quota.remove();
+    rmSync(shared, { recursive: true, force: true });
+  });
   chmodSync(shared, 0o1777);
   mkdirSync(join(shared, 'bin'));
   for (const name of ['move', 'ask', 'show', 'list', 'lock', 'unlock', 'job'])
@@ -110,7 +142,6 @@ export async function startNativeNodes(options: NativeOptions = {}): Promise<Nat
   await bundle(pathToFileURL(join(top, 'test/support/native-agent.ts')), join(shared, 'agent.mjs'));
   for (const name of ['farm-criu.so', 'farm-deputy']) copyFileSync(join(top, 'dist/agent', name), join(shared, name));
   if (options.seal !== undefined) writeFileSync(join(shared, 'seal.json'), JSON.stringify(options.seal));
-  const groups = join(cgroupsTop(), `farm-native-${process.pid}`);
   const events: Line[] = [];
 
   /** Starts the process that holds a node's namespaces. All nodes share the first node's network. */
@@ -134,14 +165,14 @@ export async function startNativeNodes(options: NativeOptions = {}): Promise<Nat
     const script = /* sh */ 'echo 0 > "$0/cgroup.procs" && ip link set lo up && exec "$@"';
     const [program = '', ...words] = [...network, 'sh', '-c', script, join(groups, String(node)), ...inside];
     const keeper = spawn(program, words, { env, stdio: ['ignore', 'pipe', 'inherit'] });
-    await once(keeper.stdout, 'data');
+    await started(`node ${node}`, keeper, once(keeper.stdout, 'data'));
     return keeper.pid ?? 0;
   }
   const first = await boot(1, ['unshare', '--net']);
   const keepers = new Map([[1, first]]);
   for (let node = 2; node <= count; node++)
     keepers.set(node, await boot(node, ['nsenter', '--net', '--target', String(first)]));
-  const quotas = cpu === undefined ? [] : [...keepers.keys()].map((node) => limitCpu(join(groups, String(node)), cpu));
+  if (cpu !== undefined) for (const node of keepers.keys()) quotas.push(limitCpu(join(groups, String(node)), cpu));
   const within = (node: number, group: string, words: readonly string[]): ChildProcessWithoutNullStreams => {
     const script = /* sh */ 'echo 0 > "$0/cgroup.procs" && exec "$@"';
     const quota = quotas[node - 1]?.cgroup;
@@ -161,13 +192,13 @@ export async function startNativeNodes(options: NativeOptions = {}): Promise<Nat
       ...[node, count, kind, visitSeconds, cpus, adopt].map(String),
     ]);
     agent.stderr.on('data', (chunk) => process.stderr.write(chunk));
-    await new Promise<void>((resolve, reject) => {
-      agent.once('exit', () => reject(new Error(`agent ${node} has ended: ${JSON.stringify(events.slice(-5))}`)));
+    const ready = new Promise<void>((resolve) => {
       createInterface({ input: agent.stdout }).on('line', (line) => {
         events.push({ ...JSON.parse(line), node, atMs: Math.round(performance.now()) });
         if (events.at(-1)?.event === 'ready') resolve();
       });
     });
+    await started(`agent ${node}`, agent, ready, () => `, after ${JSON.stringify(events.slice(-5))}`);
     return agent;
   }
   const agents = new Map<number, ChildProcessWithoutNullStreams>();
@@ -181,12 +212,7 @@ export async function startNativeNodes(options: NativeOptions = {}): Promise<Nat
   // Node.js gives its children sockets for stdio; a shell's programs have pipes.
   const piped = /* sh */ 'cd /tmp && cat | bash -c "$0" 2>&1 | cat';
   const start = (script: string, node = 1) => within(node, 'user.slice/session', ['sh', '-c', piped, script]);
-  const below = (path: string): readonly string[] =>
-    existsSync(path)
-      ? readdirSync(path, { withFileTypes: true }).flatMap((each) =>
-          each.isDirectory() ? [...below(join(path, each.name)), join(path, each.name)] : [],
-        )
-      : [];
+  const running = unlessStarted.move();
 
   return {
     shared,
@@ -212,11 +238,6 @@ export async function startNativeNodes(options: NativeOptions = {}): Promise<Nat
     inNetwork: (...words) => void execFileSync('nsenter', ['--net', '--target', String(first), ...words]),
     cpuTime: (node, cgroup) => new Cgroup(join(groups, String(node), cgroup ?? '')).cpuTime(),
     leftovers: () => below(groups).filter((path) => /\d+-\d+-\d+$/.test(path)),
-    async end() {
-      await new Cgroup(groups).kill();
-      for (const path of [...below(groups), groups]) await new Cgroup(path).remove();
-      for (const quota of quotas) quota.remove();
-      rmSync(shared, { recursive: true, force: true });
-    },
+    end: () => running.disposeAsync(),
   };
 }
