@@ -15,11 +15,21 @@ const pidsIn = async (file: string) => (await nodes.run(`cat ${file} 2> /dev/nul
 const movedPids = () =>
   nodes.events.filter(({ event }) => event === 'adoption.done').map(({ job }) => String(job).split('-')[1]);
 
+// This test comes first, because it is about the first use of farm-deputy.
+test('an upgrade of farm-deputy does not reach agents that are already running', async () => {
+  const said = await nodes.run(`mv farm-deputy kept; cp /bin/false farm-deputy
+    mosrun -2 perl -e 'select undef, undef, undef, 0.02 until -e "upgraded"; exit 7' &
+    until show $! | grep -o '"node":2' || [ ! -e /proc/$! ]; do sleep 0.05; done
+    touch upgraded; wait $!; echo $?; mv kept farm-deputy`);
+  expect(said).toBe('"node":2\n7\n');
+});
+
 test("the balancer moves a mosrun job's workers, and no other program", async () => {
   const loops = (file: string) => `for _ in 1 2; do perl -e "1 while 1" & echo $! >> ${file}; done; wait`;
+  const before = movedPids().length;
   nodes.start(`(${loops('plain')}) & mosrun sh -c '${loops('workers')}'`);
-  await expect.poll(() => movedPids().length, patiently).toBeGreaterThan(0);
-  expect(await pidsIn('workers')).toEqual(expect.arrayContaining(movedPids()));
+  await expect.poll(() => movedPids().length, patiently).toBeGreaterThan(before);
+  expect(await pidsIn('workers')).toEqual(expect.arrayContaining(movedPids().slice(before)));
   expect(await nodes.run('for pid in $(cat plain); do show $pid; done')).toBe('undefined\nundefined\n');
   await nodes.run('kill $(cat plain workers)');
 });

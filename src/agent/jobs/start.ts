@@ -10,7 +10,7 @@ import type { HpcJob } from '../hpc/info.ts';
 import type { MigrationSource } from '../hpc-source.ts';
 import { explainJob } from '../tools/why.ts';
 import { openAdoption, serveAdopted } from './adopted-jobs.ts';
-import { whyDeputyIsUnavailable } from './adoption/deputy-program.ts';
+import { stableProgram, whyDeputyIsUnavailable } from './adoption/deputy-program.ts';
 import { MosrunJobs } from './adoption/mosrun-jobs.ts';
 import { startBalancer } from './balancing/balancing.ts';
 import { type JobContext, type MigrationOptions, openJobContext, runDirectory } from './context.ts';
@@ -66,6 +66,8 @@ async function start(
   const noDeputy = whyDeputyIsUnavailable(versions.kernel);
   if (criuError !== undefined && noDeputy !== undefined)
     throw new FarmError('migration.absent', `this node ${noDeputy}; ${criuError.message}`, criuError.hint, criuError);
+  // The copy is made now, because the server may be upgraded before the first process moves.
+  if (noDeputy === undefined) stableProgram();
 
   const kinds: JobKind[] = [];
   const guests = (): number => sumOf(kinds, (kind) => kind.guestCount());

@@ -38,8 +38,11 @@ export function whyDeputyIsUnavailable(kernel: string): string | undefined {
 const copyPath = '/run/farm-agent/farm-deputy';
 let isCopied = false;
 
-/** An upgrade of the server changes the program in the NFS root in place, which would crash running deputies. */
-function stableProgram(): string {
+/**
+ * Returns the path of this agent's copy of the program, which the first call makes. An upgrade of the server changes
+ * the original in place. That would crash running deputies, and give new ones another protocol than the agent's.
+ */
+export function stableProgram(): string {
   if (isCopied) return copyPath;
   mkdirSync(dirname(copyPath), { recursive: true });
   replaceFileUnsynced(copyPath, readFileSync(deputyProgram()), 0o755);

@@ -7,7 +7,7 @@ import { errorMessage, FarmError, systemCode } from '../../../base/errors.ts';
 import type { Log } from '../../../base/log.ts';
 import { mosrunNames } from '../../../cluster/mosrun-names.ts';
 import { announceAgent, createRequestDirectory, removeEntry, watchRequests } from '../mosrun/request-directory.ts';
-import { deputyProgram } from './deputy-program.ts';
+import { stableProgram } from './deputy-program.ts';
 import { type ProcessInfo, readProcessInfo } from './process-info.ts';
 
 export type Launch =
@@ -72,7 +72,7 @@ export function serveLaunchRequests(
 }
 
 function linesOf(launch: Launch): readonly string[] {
-  return launch.kind === 'exec' ? [launch.kind, deputyProgram(), launch.file, launch.notice ?? ''] : [launch.kind];
+  return launch.kind === 'exec' ? [launch.kind, stableProgram(), launch.file, launch.notice ?? ''] : [launch.kind];
 }
 
 function notMosrunError(pid: string): FarmError {
