@@ -9,17 +9,26 @@ export interface Process {
   readonly parent: number;
   readonly uid: number;
   readonly name: string;
+  readonly isKernelThread: boolean;
 }
 
 /** A process is read in this many listings in a row, because it takes its final owner and name soon after its fork. */
 const settlingListings = 3;
 /** After that, it is read once in this many listings. */
-const refreshListings = 24;
+const refreshListings = 60;
+/** PF_KTHREAD among the flags of proc_pid_stat(5). */
+const kernelThreadFlag = 0x0020_0000;
+
+interface Entry {
+  /** Undefined for a zombie. */
+  process: Process | undefined;
+  /** The listing that has first seen it. */
+  readonly since: number;
+}
 
 export class ProcessList {
   private readonly proc: string;
-  /** `process` is undefined for a zombie. `since`: the listing that has first seen it. */
-  private known = new Map<number, { process: Process | undefined; readonly since: number }>();
+  private known = new Map<number, Entry>();
   private listings = 0;
 
   /** `proc` is /proc, except in tests. */
@@ -43,13 +52,30 @@ export class ProcessList {
     return processes;
   }
 
+  /** Returns the last listing with all owners as they are now, and the names of the processes that `needsName`. */
+  confirm(needsName: (process: Process) => boolean): readonly Process[] {
+    for (const [pid, entry] of this.known) {
+      const { process } = entry;
+      if (process === undefined || process.isKernelThread) continue;
+      if (needsName(process) || this.ownerOf(pid) !== process.uid) entry.process = this.read(pid);
+    }
+    return this.known
+      .values()
+      .toArray()
+      .flatMap(({ process }) => process ?? []);
+  }
+
   /** Returns a process as it is now, or undefined if it has ended or is a zombie. */
-  read(pid: number): Process | undefined {
-    const directory = `${this.proc}/${pid}`;
-    const [, name, state, parent] = /^\d+ \((.*)\) (\S) (\d+)/s.exec(readTextOrEmpty(`${directory}/stat`)) ?? [];
-    const uid = unlessGone(() => statSync(directory).uid);
+  private read(pid: number): Process | undefined {
+    const text = readTextOrEmpty(`${this.proc}/${pid}/stat`);
+    const [, name, state, parent, flags] = /^\d+ \((.*)\) (\S) (\d+)(?:(?: \S+){4} (\d+))?/s.exec(text) ?? [];
+    const uid = this.ownerOf(pid);
     return name === undefined || state === 'Z' || uid === undefined
       ? undefined
-      : { pid, parent: Number(parent), uid, name };
+      : { pid, parent: Number(parent), uid, name, isKernelThread: (Number(flags) & kernelThreadFlag) !== 0 };
+  }
+
+  private ownerOf(pid: number): number | undefined {
+    return unlessGone(() => statSync(`${this.proc}/${pid}`).uid);
   }
 }

@@ -46,12 +46,13 @@ export function machineUses(
   root = '/',
   list = new ProcessList(join(root, 'proc')),
 ): readonly Use[] {
-  const automaticUids = numbersIn(join(root, 'run/farm/automatic-sessions'));
+  const automatic = join(root, 'run/farm/automatic-sessions');
+  const automaticUids = existsSync(automatic) ? numbersIn(automatic) : [];
   const untouchedUids = sinceInputMs < automaticSessionMs ? [] : automaticUids;
   const counts = (uid: number): boolean => !untouchedUids.includes(uid);
-  const processes = list.list().filter(({ uid }) => counts(uid));
   const allSessions = readRecords(join(root, 'run/systemd/sessions'));
   const sessions = allSessions.filter((session) => counts(uidOf(session)));
+  const processes = listProcesses(list).filter(({ uid }) => counts(uid));
 
   const isLoggedIn =
     allSessions.length > 0
@@ -68,6 +69,20 @@ export function machineUses(
   // A kiosk's page may play a film all night.
   if (uses.length === 0 && untouchedUids.length === 0 && busyCpus > busyLoad) uses.push('busy');
   return uses;
+}
+
+/**
+ * Slurm switches a node off by its report alone, so there an old process that has become somebody's work must show at
+ * once. Whatever else stops a node unasked has its processes read again just before.
+ */
+function listProcesses(list: ProcessList): readonly Process[] {
+  const processes = list.list();
+  return processes.some(({ name }) => name === 'slurmd') ? list.confirm(hasHarmlessName) : processes;
+}
+
+/** Returns true if a process may be left out only for its name, which it could change by running another program. */
+function hasHarmlessName({ name }: Process): boolean {
+  return sessionDaemons.test(name) || promptPrograms.test(name) || name.startsWith('sshd') || name.endsWith('getty');
 }
 
 /** Reads only regular files, because logind keeps a FIFO beside each record. */
@@ -121,8 +136,10 @@ function processesOf(session: LogindRecord, processes: readonly Process[], root:
 }
 
 function processesIn(cgroup: string, processes: readonly Process[], root: string): readonly Process[] {
-  const pids = readTextOrEmpty(join(root, 'sys/fs/cgroup', cgroup, 'cgroup.procs')).split('\n');
-  return processes.filter(({ pid }) => pids.includes(String(pid)));
+  const file = join(root, 'sys/fs/cgroup', cgroup, 'cgroup.procs');
+  if (!existsSync(file)) return [];
+  const pids = readTextOrEmpty(file).split('\n').map(Number);
+  return processes.filter(({ pid }) => pids.includes(pid));
 }
 
 /** Without logind or its PAM module, a login shows as a console that belongs to a person, or as anybody's pseudo-terminal. */

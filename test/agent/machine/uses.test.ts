@@ -42,10 +42,11 @@ describe.skipIf(process.getuid?.() !== 0)('the uses of a machine', () => {
     expect(uses()).toEqual(['person']);
   });
 
-  test('a list that is used again shows at once what starts or ends, and later a daemon that becomes a person', () => {
+  test('a list that is used again shows at once what starts or ends, and under Slurm a new owner or program', () => {
     const list = new ProcessList(join(root, 'proc'));
     const reported = () => machineUses({ sinceInputMs: Number.POSITIVE_INFINITY, busyCpus: 0 }, root, list);
     const afterReports = (count: number) => Array.from({ length: count }, reported).at(-1);
+    addProcess(30, 0, 'slurmd');
     addProcess(40, 0, 'cron');
     expect(afterReports(5)).toEqual([]);
     addProcess(50, 1001, 'simulate');
@@ -53,8 +54,15 @@ describe.skipIf(process.getuid?.() !== 0)('the uses of a machine', () => {
     rmSync(join(root, 'proc/50'), { recursive: true });
     expect(reported()).toEqual([]);
     addProcess(40, 1001, 'simulate');
-    expect(uses()).toEqual(['left-running']);
-    expect(afterReports(24)).toEqual(['left-running']);
+    expect(reported()).toEqual(['left-running']);
+    rmSync(join(root, 'proc/40'), { recursive: true });
+    addProcess(51, 1001, 'ssh-agent');
+    expect(afterReports(5)).toEqual([]);
+    addProcess(51, 1001, 'simulate');
+    expect(reported()).toEqual(['left-running']);
+    rmSync(join(root, 'proc/30'), { recursive: true });
+    addProcess(51, 0, 'cron');
+    expect(afterReports(60)).toEqual([]);
   });
 
   test('a login screen counts only while somebody types at it', () => {
