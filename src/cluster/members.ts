@@ -25,6 +25,8 @@ export interface Member {
   sequence: number;
   /** When the node was last confirmed alive, directly or through another member. */
   confirmedAt: number;
+  /** When its address last sent gossip of another protocol. Anybody can forge that, so it only explains a loss. */
+  otherProtocolAt?: number;
 }
 
 /**

@@ -77,6 +77,8 @@ export async function startMembership(options: MembershipOptions): Promise<Membe
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
       if (from !== undefined) pairKeys?.refreshIfDue();
+      const sender = from === undefined ? undefined : table.members.get(from);
+      if (sender !== undefined && error.code === 'gossip.version') sender.otherProtocolAt = now();
       options.refuse(error.code, peer.address, error.message);
       return;
     }

@@ -8,7 +8,7 @@ import type { Versions } from '../../../cluster/messages/job-metadata.ts';
 import type { PeerTrust } from '../../sealed/peer-trust.ts';
 
 /** A node's state and incarnation according to gossip. */
-export type PeerState = Pick<Member, 'state' | 'incarnation' | 'since'>;
+export type PeerState = Pick<Member, 'state' | 'incarnation' | 'since' | 'otherProtocolAt'>;
 
 export interface KillNotice {
   readonly uid: number;
@@ -51,6 +51,14 @@ export const nodeLostAfterMs = 60_000;
 /** Returns true if a node has been down long enough to count as lost. */
 export function isGivenUp({ state, since }: Pick<Member, 'state' | 'since'>, now: number): boolean {
   return (state === 'dead' || state === 'left') && now - since >= nodeLostAfterMs;
+}
+
+/** Returns why a node counts as lost, to follow its name. */
+export function whyLost({ member, now }: Pick<ThisNode, 'member' | 'now'>, id: number): string {
+  const heardAt = member(id)?.otherProtocolAt;
+  return heardAt !== undefined && now() - heardAt < nodeLostAfterMs
+    ? 'runs another version of farm (farm status on the server names the nodes to restart)'
+    : 'is down';
 }
 
 /** Skips a tick while the previous round is still running. */

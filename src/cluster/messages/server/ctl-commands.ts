@@ -110,7 +110,21 @@ export function decodeResults(
   if (signedText.length > maxResultsBytes)
     throw new WireError('order.shape', 0, `${signedText.length} characters of results`);
   const json = verifySigned(`results of ${node} ${incarnation}`, signedText, keys);
-  return readJson(json, readResults, 'order.shape');
+  return readJson(json, readResults, 'order.shape').map(explainCrash);
+}
+
+const crashHint = `mosctl has crashed. After an upgrade, an old agent cannot start it until its node is restarted
+  farm status names such nodes; meanwhile, use: farm ssh NODE -- mosctl ARGUMENTS
+`;
+/** Node.js quotes the line at which a program has crashed, which in a bundle is the whole program. */
+const maxCrashLineLength = 200;
+
+/** Status 1 is mosctl's "no", which comes without a complaint. With one, it is the status of Node.js after a crash. */
+function explainCrash(result: CtlCommandResult): CtlCommandResult {
+  if (result.status !== 1 || result.complaint === '') return result;
+  const lines = result.complaint.split('\n').filter((line) => line !== '' && line.length <= maxCrashLineLength);
+  const trace = lines.join('\n').slice(0, maxOutputLength - crashHint.length - 1);
+  return { ...result, status: 2, complaint: `${trace}\n${crashHint}` };
 }
 
 /** `last` is the highest command number accepted, initially 0. */

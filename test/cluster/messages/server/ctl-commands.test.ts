@@ -125,6 +125,19 @@ describe('results', () => {
     expect([shown!.out.length, shown!.out.slice(0, 5)]).toEqual([8192, '?[2Jx']);
   });
 
+  test('a crash of mosctl is an error with its likely cause and cure, and no negative answer', () => {
+    const decoded = (complaint: string) =>
+      decodeResults(
+        encodeResults({ node: 3, incarnation: 77, results: [{ ...result, status: 1, complaint }] }, key),
+        3,
+        77,
+        [key],
+      );
+    expect(decoded('')).toMatchObject([{ status: 1, complaint: '' }]);
+    const complaint = expect.stringMatching(/^farm-tools.mjs:1\nmosctl has crashed\. After an upgrade.*farm ssh NODE/s);
+    expect(decoded(`farm-tools.mjs:1\n${'x'.repeat(60_000)}`)).toMatchObject([{ status: 2, complaint }]);
+  });
+
   test('results from another node or agent run are refused', () => {
     const text = encodeResults({ node: 3, incarnation: 77, results: [result] }, key);
     for (const [node, incarnation] of [[4, 77] as const, [3, 78] as const]) {

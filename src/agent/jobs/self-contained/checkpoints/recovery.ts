@@ -9,7 +9,7 @@ import { callNode, serveCall } from '../../../../cluster/link/link.ts';
 import type { JobOptions } from '../../../../cluster/messages/job-metadata.ts';
 import type { JobSpec } from '../../../../cluster/messages/job-spec.ts';
 import { discardCall, holdsCall, restorableCall, restoreCall, retainInputCall } from '../../../messages/jobs.ts';
-import type { ThisNode } from '../../node/this-node.ts';
+import { type ThisNode, whyLost } from '../../node/this-node.ts';
 import type { Home } from '../home/home.ts';
 import type { HomeJob } from '../home/home-table.ts';
 
@@ -20,7 +20,7 @@ const maxCandidateNodes = 8;
 
 /** `place` returns the best node for a job. */
 export function createJobRecovery(
-  { self, link, others, after, log }: ThisNode,
+  { self, link, others, member, now, after, log }: ThisNode,
   home: Pick<Home, 'table' | 'streamsOf' | 'giveUp'>,
   store: CheckpointStore,
   place: (spec: JobSpec, jobOptions: JobOptions) => number,
@@ -152,7 +152,7 @@ export function createJobRecovery(
     if (newest === undefined)
       throw new FarmError(
         'checkpoint.none',
-        `node ${job.node}, where it ran, is down, and there is no checkpoint of it yet`,
+        `node ${job.node}, where it ran, ${whyLost({ member, now }, job.node)}, and there is no checkpoint of it yet`,
       );
     const capable = await findCapableNodes(job, nodesFor(job, job.node === self ? undefined : job.node));
     await startGeneration(job, await claimNextGeneration(job), capable);

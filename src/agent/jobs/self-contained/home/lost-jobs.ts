@@ -6,7 +6,7 @@ import { errorMessage } from '../../../../base/errors.ts';
 import { callNode } from '../../../../cluster/link/link.ts';
 import type { MemberTable } from '../../../../cluster/members.ts';
 import { holdsCall } from '../../../messages/jobs.ts';
-import { isGivenUp, nodeLostAfterMs, type ThisNode } from '../../node/this-node.ts';
+import { isGivenUp, nodeLostAfterMs, type ThisNode, whyLost } from '../../node/this-node.ts';
 import type { Hosting } from '../job/hosting.ts';
 import { notifyJobKilled } from '../job/kill-notice.ts';
 import type { Home } from './home.ts';
@@ -76,7 +76,7 @@ export function createLostJobDetector(
 
   function checkJob(job: HomeJob): void {
     const { node, heardAt, lastQuery } = job;
-    if (isLost(node, heardAt)) declareJobLost(job, `node ${node}, where it ran, is down`);
+    if (isLost(node, heardAt)) declareJobLost(job, `node ${node}, where it ran, ${whyLost({ member, now }, node)}`);
     else if (now() - heardAt >= minSilenceMs && (lastQuery === undefined || now() - lastQuery.at >= queryIntervalMs))
       queryJob(job).catch((error: unknown) =>
         log('debug', 'job.unasked', { node, name: holdsCall.name, reason: errorMessage(error) }),
@@ -93,7 +93,7 @@ export function createLostJobDetector(
       const { id, home: at } = hosted.job.spec;
       if (!isLost(at, hosted.heardAt)) continue;
       log('warn', 'job.orphaned', { job: id, home: at });
-      notifyJobKilled(notifyKilled, hosted.job, `its home, node ${at}, is down`);
+      notifyJobKilled(notifyKilled, hosted.job, `its home, node ${at}, ${whyLost({ member, now }, at)}`);
       // Not awaited: a job blocked on its home node's files must not delay the others.
       hosting
         .discard(hosted)

@@ -91,6 +91,14 @@ describe('a job whose home is this node', () => {
     expect(gone).toEqual(isDown(2));
   });
 
+  test('the loss names the cause and the cure if its node still sends gossip of another protocol', async () => {
+    ownJobAt(2);
+    await seconds(30);
+    Object.assign(members.members.get(2) ?? expect.unreachable(), { otherProtocolAt: timers.now() });
+    await seconds(60);
+    expect(gone.at(-1)).toMatch(/^node 2, where it ran, runs another version of farm .*nodes to restart/);
+  });
+
   test.each([
     ['the map lacks', 9],
     ['gossip does not mention', 2],
