@@ -1,5 +1,5 @@
 // Finds the shared paths, mounts and scratch disks of farm.yaml that this node lacks, so that Slurm can avoid it.
-import { readFile, realpath } from 'node:fs/promises';
+import { readFile, realpath, stat } from 'node:fs/promises';
 import { errorMessage } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import { maxMissingMounts, mountPointPattern } from '../cluster/messages/server/report.ts';
@@ -18,6 +18,8 @@ export async function missingMounts(
   list = '/etc/farm/needed-mounts',
   mountinfo = '/proc/self/mountinfo',
 ): Promise<readonly string[]> {
+  // Most nodes have no list, and a failed read costs far more than this.
+  if ((await stat(list, { throwIfNoEntry: false })) === undefined) return [];
   const lines = (await readFile(list, 'latin1').catch(onErrors(['ENOENT'], '')))
     .split('\n')
     .map((line) => line.split(' '));

@@ -126,75 +126,102 @@ export function entryBytes({ measures }: NodeFacts): number {
   return bareBytes + measuresBytes + (measures.memory.lent === undefined ? 0 : lentBytes);
 }
 
+/** Holds one entry while it is written. An idle agent spends much of its time on entries, and a view is the quickest way. */
+const written = new Uint8Array(bareBytes + measuresBytes + lentBytes);
+const out = new DataView(written.buffer);
+
 /** Writes an entry, clamping numbers to their field size. */
 export function writeEntry(writer: ByteWriter, entry: Entry): void {
   const { facts } = entry;
-  writer.u16(entry.id);
-  writeSafeInteger(writer, entry.incarnation);
-  writer.u16(Math.min(entry.refutation, u16Max));
-  writer.u32(entry.beat);
-  writer.u32(clampToUint(entry.age, u32Max));
-  const lends = facts.measures?.memory.lent === undefined ? 0 : lendsBit;
-  writer.u8(flagBits(facts.flags) | lends | (facts.measures === undefined ? 0 : measuredBit));
-  writer.u16(clampToUint(facts.guests, u16Max));
-  writer.put(versionBytes(facts.version));
-  writer.u32(clampToUint(facts.speed, u32Max));
-  writer.u16(clampToUint(facts.cpus, u16Max));
-  if (facts.measures !== undefined) writeMeasures(writer, facts.measures);
+  const { measures } = facts;
+  const lends = measures?.memory.lent === undefined ? 0 : lendsBit;
+  out.setUint16(0, entry.id);
+  out.setUint32(2, entry.incarnation / 2 ** 32);
+  out.setUint32(6, entry.incarnation % 2 ** 32);
+  out.setUint16(10, Math.min(entry.refutation, u16Max));
+  out.setUint32(12, entry.beat);
+  out.setUint32(16, clampToUint(entry.age, u32Max));
+  out.setUint8(20, flagBits(facts.flags) | lends | (measures === undefined ? 0 : measuredBit));
+  out.setUint16(21, clampToUint(facts.guests, u16Max));
+  written.set(versionBytes(facts.version), 23);
+  out.setUint32(26, clampToUint(facts.speed, u32Max));
+  out.setUint16(30, clampToUint(facts.cpus, u16Max));
+  if (measures !== undefined) writeMeasures(measures);
+  writer.put(written.subarray(0, entryBytes(facts)));
 }
 
-function writeMeasures(writer: ByteWriter, { load, utilization, memory, rates, pressure }: Measures): void {
-  writer.u32(clampToUint(load, u32Max));
-  writer.u16(clampToUint(utilization * 10_000, u16Max));
-  const writePages = (bytes: number) => writer.u32(Math.min(Math.floor(bytes / pageBytes), u32Max));
-  const { total, free, usable, swapTotal, swapFree, lent } = memory;
-  for (const bytes of [total, free, usable, swapTotal, swapFree]) writePages(bytes);
-  const { networkIn, networkOut, diskRead, diskWrite } = rates;
-  for (const rate of [networkIn, networkOut, diskRead, diskWrite]) writer.u32(clampToUint(rate / rateUnit, u32Max));
-  for (const percent of [pressure.cpu, pressure.memory, pressure.io]) writer.u16(clampToUint(percent * 100, u16Max));
-  if (lent !== undefined) writePages(lent);
+function writeMeasures({ load, utilization, memory, rates, pressure }: Measures): void {
+  out.setUint32(32, clampToUint(load, u32Max));
+  out.setUint16(36, clampToUint(utilization * 10_000, u16Max));
+  out.setUint32(38, pagesOf(memory.total));
+  out.setUint32(42, pagesOf(memory.free));
+  out.setUint32(46, pagesOf(memory.usable));
+  out.setUint32(50, pagesOf(memory.swapTotal));
+  out.setUint32(54, pagesOf(memory.swapFree));
+  out.setUint32(58, clampToUint(rates.networkIn / rateUnit, u32Max));
+  out.setUint32(62, clampToUint(rates.networkOut / rateUnit, u32Max));
+  out.setUint32(66, clampToUint(rates.diskRead / rateUnit, u32Max));
+  out.setUint32(70, clampToUint(rates.diskWrite / rateUnit, u32Max));
+  out.setUint16(74, clampToUint(pressure.cpu * 100, u16Max));
+  out.setUint16(76, clampToUint(pressure.memory * 100, u16Max));
+  out.setUint16(78, clampToUint(pressure.io * 100, u16Max));
+  out.setUint32(80, pagesOf(memory.lent ?? 0));
+}
+
+function pagesOf(bytes: number): number {
+  return Math.min(Math.floor(bytes / pageBytes), u32Max);
 }
 
 /** Reads an entry. Throws `WireError` `short` or `entry.…`. */
 export function readEntry(reader: ByteReader): Entry {
+  const { bytes, offset: at } = reader;
   const id = readId(reader);
   const incarnation = readSafeInteger(reader);
-  const refutation = reader.u16();
-  const beat = reader.u32();
-  const age = reader.u32();
-  const bits = reader.u8();
-  const guests = reader.u16();
-  const version = `${reader.u8()}.${reader.u8()}.${reader.u8()}`;
-  const speed = reader.u32();
-  const at = reader.offset;
-  const cpus = reader.u16();
-  if (cpus === 0) throw new WireError('entry.cpus', at, `node ${id} has no CPUs`);
-  if (speed === 0) throw new WireError('entry.speed', at - 4, `node ${id} without speed`);
-  const measures = (bits & measuredBit) === 0 ? undefined : readMeasures(reader, (bits & lendsBit) !== 0);
+  reader.skip(at + bareBytes - reader.offset);
+  const view = new DataView(bytes.buffer, bytes.byteOffset + at, reader.end - at);
+  const bits = view.getUint8(20);
+  const guests = view.getUint16(21);
+  const version = `${view.getUint8(23)}.${view.getUint8(24)}.${view.getUint8(25)}`;
+  const speed = view.getUint32(26);
+  const cpus = view.getUint16(30);
+  if (cpus === 0) throw new WireError('entry.cpus', at + 30, `node ${id} has no CPUs`);
+  if (speed === 0) throw new WireError('entry.speed', at + 26, `node ${id} without speed`);
+  const measures = (bits & measuredBit) === 0 ? undefined : readMeasures(reader, view, (bits & lendsBit) !== 0);
   return {
     id,
     incarnation,
-    refutation,
-    beat,
-    age,
+    refutation: view.getUint16(10),
+    beat: view.getUint32(12),
+    age: view.getUint32(16),
     facts: { flags: flagsOf(bits), guests, version, speed, cpus, measures },
   };
 }
 
-function readMeasures(reader: ByteReader, lends: boolean): Measures {
-  const load = reader.u32();
-  const utilization = reader.u16() / 10_000;
-  const pages = () => reader.u32() * pageBytes;
+/** `view` starts with the entry. */
+function readMeasures(reader: ByteReader, view: DataView, lends: boolean): Measures {
   const at = reader.offset;
-  const memory = { total: pages(), free: pages(), usable: pages(), swapTotal: pages(), swapFree: pages() };
-  if (memory.free > memory.total || memory.usable > memory.total || memory.swapFree > memory.swapTotal) {
-    throw new WireError('entry.memory', at, 'more memory free than there is');
-  }
-  const rate = () => reader.u32() * rateUnit;
-  const rates = { networkIn: rate(), networkOut: rate(), diskRead: rate(), diskWrite: rate() };
-  const percent = () => reader.u16() / 100;
-  const pressure = { cpu: percent(), memory: percent(), io: percent() };
-  return { load, utilization, memory: lends ? { ...memory, lent: pages() } : memory, rates, pressure };
+  reader.skip(measuresBytes + (lends ? lentBytes : 0));
+  const memory = {
+    total: view.getUint32(38) * pageBytes,
+    free: view.getUint32(42) * pageBytes,
+    usable: view.getUint32(46) * pageBytes,
+    swapTotal: view.getUint32(50) * pageBytes,
+    swapFree: view.getUint32(54) * pageBytes,
+  };
+  if (memory.free > memory.total || memory.usable > memory.total || memory.swapFree > memory.swapTotal)
+    throw new WireError('entry.memory', at + 6, 'more memory free than there is');
+  return {
+    load: view.getUint32(32),
+    utilization: view.getUint16(36) / 10_000,
+    memory: lends ? { ...memory, lent: view.getUint32(80) * pageBytes } : memory,
+    rates: {
+      networkIn: view.getUint32(58) * rateUnit,
+      networkOut: view.getUint32(62) * rateUnit,
+      diskRead: view.getUint32(66) * rateUnit,
+      diskWrite: view.getUint32(70) * rateUnit,
+    },
+    pressure: { cpu: view.getUint16(74) / 100, memory: view.getUint16(76) / 100, io: view.getUint16(78) / 100 },
+  };
 }
 
 export function readId(reader: ByteReader): number {
@@ -216,8 +243,13 @@ export function writeSafeInteger(writer: ByteWriter, value: number): void {
   writer.u32(value % 2 ** 32);
 }
 
+/** The bits of the flags that have been written. Nearly all are those of `flagsByBits`. */
+const bitsByFlags = new WeakMap<AdminFlags, number>();
+
 function flagBits(flags: AdminFlags): number {
-  return flagNames.reduce((bits, name, bit) => bits | (flags[name] ? 1 << bit : 0), 0);
+  return bitsByFlags.getOrInsertComputed(flags, () =>
+    flagNames.reduce((bits, name, bit) => bits | (flags[name] ? 1 << bit : 0), 0),
+  );
 }
 
 /** The 64 combinations, made once each. */

@@ -17,3 +17,12 @@ test('tasks of one interval share a timer, run in their order, and end one by on
   expect(ran).toEqual(['first', 'second', 'second']);
   expect(vi.getTimerCount()).toBe(0);
 });
+
+test('intervals of whole seconds share one timer too', () => {
+  const ran: number[] = [];
+  const ends = [1000, 3000].map((intervalMs) => every(intervalMs, () => ran.push(intervalMs)));
+  expect(vi.getTimerCount()).toBe(1);
+  vi.advanceTimersByTime(4000);
+  for (const end of ends) end();
+  expect(ran).toEqual([1000, 1000, 1000, 3000, 1000]);
+});

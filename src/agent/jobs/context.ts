@@ -47,7 +47,7 @@ export interface MigrationOptions {
   readonly commonFeatures: () => readonly string[] | undefined;
   /** Returns the nodes that the administrator has declared always on. */
   readonly alwaysOn: () => readonly Ipv4[];
-  readonly eviction: Pick<GuestEviction, 'flags' | 'isSeated'>;
+  readonly eviction: Pick<GuestEviction, 'flags' | 'isSeated' | 'lookForUser'>;
   /** Announces changed flags or guests to the cluster. */
   readonly announce: () => void;
   /** Schedules a report to the server. */
@@ -68,7 +68,10 @@ export async function openJobContext(options: MigrationOptions, stopping: AbortS
     nodes: () => [...map().addresses].map(([id, address]) => ({ id, address, name: names().get(address) ?? address })),
     machine: () => machineOf(options),
     /** Returns true while guests are refused. */
-    isBlocked: (): boolean => eviction.flags().block || eviction.flags().expel,
+    isBlocked(): boolean {
+      eviction.lookForUser();
+      return eviction.flags().block || eviction.flags().expel;
+    },
   };
 }
 

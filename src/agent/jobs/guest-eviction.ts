@@ -9,6 +9,8 @@ import type { UserPriorityRule } from '../settings/openmosix-config.ts';
 import { every } from '../ticks.ts';
 
 const presencePollMs = 1000;
+/** A node without guests polls once in this many ticks, and before it admits one. The kernel keeps the input until then. */
+const ticksWithoutGuests = 5;
 /** Maximum shutdown delay. Must be below the unit's TimeoutStopSec. */
 const evacuationTimeoutMs = 90_000;
 
@@ -22,28 +24,42 @@ export interface GuestEvictionOptions {
   readonly announce: () => void;
   readonly now: () => number;
   readonly log: Log;
+  /** Default: /dev/input. */
+  readonly devices?: string;
 }
 
 export interface GuestEviction {
   /** Returns the effective flags. */
   flags(): AdminFlags;
   isSeated(): boolean;
+  /** Brings the flags up to date. Call it before admitting a guest. */
+  lookForUser(): void;
   /** Evicts guests, and keeps this node's own processes here, for good. Resolves when `waiting` returns 0, or on timeout. */
   evacuate(waiting: () => number): Promise<void>;
   close(): void;
 }
 
-export function startGuestEviction({ rule, flags, guests, announce, now, log }: GuestEvictionOptions): GuestEviction {
-  const presence = rule === undefined ? undefined : watchPresence(rule, { now });
+export function startGuestEviction(options: GuestEvictionOptions): GuestEviction {
+  const { rule, flags, guests, announce, now, log } = options;
+  let presence = rule === undefined ? undefined : watchPresence(rule, options);
   let isSeated = false;
   let isEvacuating = false;
-  const stopPolling = presence && every(presencePollMs, pollPresence);
+  let ticks = 0;
+  const stopPolling = every(presencePollMs, () => {
+    if (++ticks % ticksWithoutGuests === 0 || guests() > 0) lookForUser();
+  });
 
-  function pollPresence(): void {
+  function stopWatching(): void {
+    stopPolling();
+    presence?.close();
+    presence = undefined;
+  }
+
+  function lookForUser(): void {
     try {
       if (presence === undefined || presence.poll() === isSeated) return;
     } catch (error) {
-      stopPolling?.();
+      stopWatching();
       log('error', 'person.unseen', { reason: errorMessage(error) });
       if (!isSeated) return;
     }
@@ -55,6 +71,7 @@ export function startGuestEviction({ rule, flags, guests, announce, now, log }: 
 
   return {
     isSeated: () => isSeated,
+    lookForUser,
     flags() {
       const set = flags();
       if (!isSeated && !isEvacuating) return set;
@@ -67,9 +84,6 @@ export function startGuestEviction({ rule, flags, guests, announce, now, log }: 
       for (const until = now() + evacuationTimeoutMs; waiting() > 0 && now() < until;) await delay(presencePollMs / 4);
       if (guests() > 0) log('warn', 'shutdown.loses', { guests: guests() });
     },
-    close() {
-      stopPolling?.();
-      presence?.close();
-    },
+    close: stopWatching,
   };
 }

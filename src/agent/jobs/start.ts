@@ -86,6 +86,7 @@ async function start(
   const { adoptions } = adoption;
   const balancer = startBalancer(node, {
     machine,
+    beforeVerdict: context.eviction.lookForUser,
     processes: adoptions,
     guestProcesses: adoption.guests,
     views: () => viewsOf(table, node.now()),

@@ -4,10 +4,13 @@ import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { systemCode } from '../../base/errors.ts';
 
-/** Returns the Mbit/s of the NIC with this address; undefined if unreported, as with virtual NICs. */
-export function linkSpeed(address: string, top = '/sys/class/net'): number | undefined {
-  const [nic] =
-    Object.entries(networkInterfaces()).find(([, all]) => all?.some((each) => each.address === address)) ?? [];
+/** Returns the name of the NIC that has this address. */
+export function nicOf(address: string): string | undefined {
+  return Object.entries(networkInterfaces()).find(([, all]) => all?.some((each) => each.address === address))?.[0];
+}
+
+/** Returns the Mbit/s of a NIC; undefined if unreported, as with virtual NICs. */
+export function linkSpeed(nic: string | undefined, top = '/sys/class/net'): number | undefined {
   if (nic === undefined) return undefined;
   try {
     const speed = Number(readFileSync(join(top, nic, 'speed'), 'utf8'));

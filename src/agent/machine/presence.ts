@@ -26,7 +26,7 @@ export interface PresenceOptions {
 }
 
 export interface Presence {
-  /** Returns true if guests must yield now. Call about once a second. */
+  /** Returns true if guests must yield now. Input counts from the call that finds it. */
   poll(): boolean;
   close(): void;
 }

@@ -81,8 +81,16 @@ export function measure(before: ProcReading, now: ProcReading, upper: number, sp
   };
 }
 
-export function openSampler(now: number): Sampler {
-  let last = takeReading(now);
+/** A node that uses less than this is calm. No decision then depends on its waiting, pressure or disk traffic. */
+const calm = { cpus: 0.1, networkBytesPerSecond: 100_000 };
+/** A calm node reads those details this often. */
+const calmDetailsMs = 5000;
+
+export function openSampler(now: number, read = readCounters): Sampler {
+  let last: ProcReading = { ...readBasics(now, read), ...readDetails(read) };
+  /** The latest reading that has details of its own, and the disks' rates up to it. */
+  let detailed = last;
+  let diskRates = { diskRead: 0, diskWrite: 0 };
   let load: SmoothedLoad = noLoad;
   let work: CpuActivity = { runnable: 0, working: 0, agent: { working: 0, waiting: 0 } };
   return {
@@ -90,7 +98,15 @@ export function openSampler(now: number): Sampler {
     work: () => work,
     sample(at, speed) {
       const before = last;
-      last = takeReading(at);
+      last = { ...before, ...readBasics(at, read) };
+      const isCalm = isCalmBetween(before, last) && last.pressure.memory === 0;
+      if (!isCalm || at - detailed.at >= calmDetailsMs) {
+        last = { ...last, ...readDetails(read) };
+        const { diskRead, diskWrite } = measure(detailed, last, 0, speed).rates;
+        diskRates = { diskRead, diskWrite };
+        detailed = last;
+      }
+      // Waiting and the agent's work since the last details count for this round, in which any load has begun.
       const wanted = runnable(before, last);
       load = smoothLoad(load, wanted);
       const measures = measure(before, last, load.upper, speed);
@@ -100,22 +116,36 @@ export function openSampler(now: number): Sampler {
         waiting: (last.own.waited - before.own.waited) / elapsed,
       };
       work = { runnable: wanted, working: measures.utilization * last.cpu.cpus, agent };
-      return measures;
+      return { ...measures, rates: { ...measures.rates, ...diskRates } };
     },
   };
 }
 
-/** Synchronous, since none of these files blocks on I/O. */
-function takeReading(at: number): ProcReading {
-  const waited = readCounters('/proc/schedstat');
-  const pressure = (what: string) => parsePressure(readCounters(`/proc/pressure/${what}`));
+function isCalmBetween(before: ProcReading, now: ProcReading): boolean {
+  const ticks = now.cpu.total - before.cpu.total;
+  const bytes = now.network.received + now.network.sent - before.network.received - before.network.sent;
+  return (
+    now.cpu.cpus * (now.cpu.busy - before.cpu.busy) < calm.cpus * ticks &&
+    bytes < (calm.networkBytesPerSecond * (now.at - before.at)) / 1000
+  );
+}
+
+/** Reads what shows that work has arrived. Synchronous, since none of these files blocks on I/O. */
+function readBasics(at: number, read: typeof readCounters): Pick<ProcReading, 'at' | 'cpu' | 'memory' | 'network'> {
   return {
     at,
-    cpu: parseStat(readCounters('/proc/stat')),
+    cpu: parseStat(read('/proc/stat')),
+    memory: parseMemory(read('/proc/meminfo')),
+    network: parseNetwork(read('/proc/net/dev')),
+  };
+}
+
+function readDetails(read: typeof readCounters): Pick<ProcReading, 'waited' | 'disk' | 'pressure' | 'own'> {
+  const waited = read('/proc/schedstat');
+  const pressure = (what: string) => parsePressure(read(`/proc/pressure/${what}`));
+  return {
     waited: waited === '' ? undefined : parseSchedstat(waited),
-    memory: parseMemory(readCounters('/proc/meminfo')),
-    network: parseNetwork(readCounters('/proc/net/dev')),
-    disk: parseDisks(readCounters('/proc/diskstats')),
+    disk: parseDisks(read('/proc/diskstats')),
     pressure: { cpu: pressure('cpu'), memory: pressure('memory'), io: pressure('io') },
     own: ownCpuUsage(),
   };

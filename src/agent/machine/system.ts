@@ -1,18 +1,22 @@
 // Tracks boot progress and failed units with systemctl(1), or OpenRC's state files. One --wait call catches the end of
 // the boot; polling covers the rest.
 import { execFile } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { maxFailedUnits, unitNamePattern } from '../../cluster/messages/server/report.ts';
 
 /** Each poll spawns a process, and a booted system rarely changes state. */
 const bootingPollMs = 5000;
 const bootedPollMs = 30_000;
+/** A sound system in which no unit has started or ended is asked once in this many polls, for units without processes. */
+const unchangedPolls = 10;
 /** A boot that takes longer is asked what it waits for. */
 const slowBootMs = 20_000;
 /** systemctl hangs only if systemd does. */
 const systemctlTimeoutMs = 10_000;
 
 const openrc = '/run/openrc';
+/** systemd keeps a link here for each unit that has started a process, until that unit stops or fails. */
+const systemdUnits = '/run/systemd/units';
 
 /** Returns true if the state means that the boot is complete; `degraded` is complete with failed units. */
 export function isUp(state: string): boolean {
@@ -29,7 +33,7 @@ export interface SystemState {
 }
 
 /** Calls `onState` initially and on each change, until `signal` aborts. */
-export function watchSystem(onState: (state: SystemState) => void, signal: AbortSignal): void {
+export function watchSystem(onState: (state: SystemState) => void, signal: AbortSignal, units = systemdUnits): void {
   const startedAt = performance.now();
   let last: string | undefined;
   let lastSummary = '';
@@ -49,8 +53,13 @@ export function watchSystem(onState: (state: SystemState) => void, signal: Abort
     lastSummary = summary;
     onState(state);
   };
+  let polls = 0;
+  let unitsChangedAt: number | undefined;
   const poll = async () => {
-    report(await query([], systemctlTimeoutMs));
+    const changedAt = statSync(units, { throwIfNoEntry: false })?.mtimeMs;
+    const isUnchanged = last === 'running' && changedAt !== undefined && changedAt === unitsChangedAt;
+    unitsChangedAt = changedAt;
+    if (!isUnchanged || ++polls % unchangedPolls === 0) report(await query([], systemctlTimeoutMs));
     if (!signal.aborted) timer = setTimeout(() => void poll(), isUp(last ?? '') ? bootedPollMs : bootingPollMs);
   };
   signal.addEventListener('abort', () => clearTimeout(timer), { once: true });

@@ -72,7 +72,7 @@ export const absentStamp = 'absent';
  * Returns a change stamp for the map and /etc/hosts. They are polled because inotify misses changes on the NFS server.
  */
 export async function mapStamp(path: string): Promise<string> {
-  return `${await fileStamp(path)} ${await fileStamp(hostsPath)}`;
+  return (await Promise.all([fileStamp(path), fileStamp(hostsPath)])).join(' ');
 }
 
 export async function fileStamp(path: string): Promise<string> {

@@ -1,4 +1,5 @@
 // Reloads the files of cluster-files.ts when they change. Polls, because inotify misses changes on the NFS server.
+import { existsSync } from 'node:fs';
 import type { Ipv4 } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
@@ -115,7 +116,7 @@ export function watchMapFile(options: MapWatcherOptions): MapWatcher {
 
   async function poll(): Promise<void> {
     try {
-      const isSet = (await fileStamp(tablePath(settings))) !== absentStamp;
+      const isSet = existsSync(tablePath(settings)); // beside the agent's socket, so on no file server
       if (!options.isDiscovering)
         await readIfChanged(isSet ? tablePath(settings) : await findMap(settings.mapPath), isSet);
       else if (isSet || (settings.discovery === 'fallback' && (await hasMap()))) restart('there is a map now');

@@ -1,7 +1,6 @@
 // Runs cluster membership: feeds datagrams and timer ticks to the rules in gossip/ and sends the resulting messages.
 
-import type { Socket } from 'node:dgram';
-import { type Ipv4, ipv4FromPeer } from '../../base/addresses.ts';
+import { ipv4FromPeer } from '../../base/addresses.ts';
 import { errorMessage, WireError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { openUdp } from '../../base/network/datagrams.ts';
@@ -116,7 +115,7 @@ export async function startMembership(options: MembershipOptions): Promise<Membe
     }
     for (const { id, to } of changes) log('info', `member.${to}`, { id, address: options.map().addresses.get(id) });
     if (changes.length > 0) options.onChange();
-    void sendAll(send);
+    for (const outgoing of send) sendOne(outgoing);
     return refusal;
   }
 
@@ -125,16 +124,17 @@ export async function startMembership(options: MembershipOptions): Promise<Membe
     return pairKeys === undefined ? sampleLive(table, fanout, Math.random) : table.live;
   }
 
-  function sendAll(outgoing: readonly Outgoing[]): Promise<unknown> {
-    return Promise.all(
-      outgoing.map(async (one) => {
-        const [key] = keysFor(one.recipient);
-        if (key === undefined) return; // the node has not booted
-        const bytes = encodeGossip(compose(table, one, now()), key);
-        const error = await sendTo(socket, bytes, options.port, options.map().addresses.get(one.recipient));
-        if (error !== undefined) options.refuse('send', self.address, error);
-      }),
-    );
+  /** Calls `onDone` when the datagram has left or is lost, which is not fatal. */
+  function sendOne(outgoing: Outgoing, onDone?: () => void): void {
+    const [key] = keysFor(outgoing.recipient);
+    const address = options.map().addresses.get(outgoing.recipient);
+    // A node that has not booted has no key.
+    if (key === undefined || address === undefined) onDone?.();
+    else
+      socket.send(encodeGossip(compose(table, outgoing, now()), key), options.port, address, (error) => {
+        if (error !== null) options.refuse('send', self.address, errorMessage(error));
+        onDone?.();
+      });
   }
 
   return {
@@ -145,21 +145,14 @@ export async function startMembership(options: MembershipOptions): Promise<Membe
       apply({ kind: 'facts', facts: options.facts() });
       table.beat += 1; // supersedes the last round's entry
       table.beatAt = now();
-      void sendAll(audience(announceFanout).map((recipient) => ({ kind: 'push', recipient })));
+      for (const recipient of audience(announceFanout)) sendOne({ kind: 'push', recipient });
     },
     async stop() {
       isStopped = true;
       endRounds();
-      await sendAll(audience(leaveFanout).map((recipient) => ({ kind: 'leave', recipient })));
+      const leave = (recipient: number) => new Promise<void>((done) => sendOne({ kind: 'leave', recipient }, done));
+      await Promise.all(audience(leaveFanout).map(leave));
       socket.close();
     },
   };
-}
-
-/** Resolves with an error message rather than rejecting, since a lost datagram is not fatal. */
-function sendTo(socket: Socket, bytes: Buffer, port: number, address: Ipv4 | undefined): Promise<string | undefined> {
-  if (address === undefined) return Promise.resolve(undefined);
-  return new Promise((resolve) => {
-    socket.send(bytes, port, address, (error) => resolve(error === null ? undefined : errorMessage(error)));
-  });
 }

@@ -3,7 +3,7 @@
 import { parseCommonFeatures } from '../../cluster/cpu-features.ts';
 import { standbyHeader } from '../../cluster/messages/server/take-over.ts';
 import { outdatedHeader } from '../../cluster/protocol.ts';
-import { linkSpeed } from '../machine/link-speed.ts';
+import { linkSpeed, nicOf } from '../machine/link-speed.ts';
 import { loggedInUids } from '../machine/logged-in-users.ts';
 import { watchLoginScreen } from '../machine/login-screen.ts';
 import type { MountWatcher } from '../missing-mounts.ts';
@@ -26,16 +26,16 @@ export function startReporting(wiring: Wiring, member: Member, mounts: MountWatc
   const compose = reportComposer(now);
   const devices = watchDevices(wiring);
   const loginScreen = watchLoginScreen();
+  let nic: string | undefined;
   let takeOverWatch: TakeOverWatch | undefined;
   const reporter = new Reporter({
     ...to,
     interval: settings.reportInterval,
-    report: () =>
-      compose(
-        { ...ownPart(wiring, member, mounts), lackingDevices: devices.lacking(), loginScreen: loginScreen() },
-        metrics.measures(),
-        table,
-      ),
+    report() {
+      nic ??= nicOf(self.address);
+      const watched = { lackingDevices: devices.lacking(), loginScreen: loginScreen(), linkSpeed: linkSpeed(nic) };
+      return compose({ ...ownPart(wiring, member, mounts), ...watched }, metrics.measures(), table);
+    },
     key: () => keys()[0],
     answered(body, headers) {
       wiring.shared.isOutdated = outdatedHeader in headers;
@@ -61,7 +61,6 @@ function ownPart({ settings, shared, sampler }: Wiring, { self }: Member, mounts
     startingUnits: system.startingUnits,
     missingMounts: mounts.missing,
     image: settings.booted.image,
-    linkSpeed: linkSpeed(self.address),
     takesJobs: migration !== undefined,
     lacksCriu: migration?.lacksCriu || undefined,
     people: loggedInUids(),

@@ -157,6 +157,45 @@ describe('between two readings a second apart', () => {
   });
 });
 
+describe('a node of one CPU', () => {
+  /** Returns a function that lets a second pass, in which the counters grow by its argument, and samples it. */
+  function node() {
+    const sums = { seconds: 0, busyTicks: 0, waitedMs: 0, received: 0, sectors: 0 };
+    const read = (path: string): string => {
+      const { seconds, busyTicks, waitedMs, received, sectors } = sums;
+      const files: Record<string, string> = {
+        '/proc/stat': `cpu  ${busyTicks} 0 0 ${100 * seconds - busyTicks}\ncpu0 0\n`,
+        '/proc/meminfo': 'MemTotal: 8 kB\nMemAvailable: 4 kB\nSwapTotal: 0 kB\nSwapFree: 0 kB\n',
+        '/proc/net/dev': `eth0: ${received} 0 0 0 0 0 0 0 0\n`,
+        '/proc/schedstat': `cpu0 0 0 0 0 0 0 0 ${waitedMs * 1e6} 0\n`,
+        '/proc/diskstats': `8 0 sda 0 0 ${sectors} 0 0 0 0\n`,
+      };
+      return files[path] ?? '';
+    };
+    const sampler = openSampler(0, read);
+    return (more: Partial<typeof sums>) => {
+      for (const [name, value] of Object.entries({ ...more, seconds: 1 })) sums[name as keyof typeof sums] += value;
+      return sampler.sample(1000 * sums.seconds, 10_000);
+    };
+  }
+
+  test('reads its disks every five seconds while it is calm, and gives their true rate', () => {
+    const second = node();
+    const rates = Array.from({ length: 6 }, () => second({ busyTicks: 2, sectors: 2 }).rates.diskRead);
+    expect(rates).toEqual([0, 0, 0, 0, 1024, 1024]);
+  });
+
+  test('shows all its load in the second in which work arrives', () => {
+    const second = node();
+    for (let calm = 0; calm < 3; calm++) second({ busyTicks: 2 });
+    expect(second({ busyTicks: 100, waitedMs: 2000 }).load).toBe(300);
+  });
+
+  test('is not calm while it uses the network', () => {
+    expect(node()({ received: 500_000, sectors: 2 }).rates).toMatchObject({ networkIn: 500_000, diskRead: 1024 });
+  });
+});
+
 test('the values of this machine agree with those of Node.js', () => {
   const sampler = openSampler(0);
   const { memory, load } = sampler.sample(1000, 10_000);

@@ -1,8 +1,9 @@
 // Tests reading the boot state and failed units from a fake systemctl.
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { setTimeout as delay } from 'node:timers/promises';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { openrcState, parseUnitNames, type SystemState, watchSystem } from '../../../src/agent/machine/system.ts';
 import { top } from '../../reference/logged.ts';
 import { fakeProgram } from '../../support/on-path.ts';
@@ -43,6 +44,31 @@ test('failed units are queried and reported only for a degraded system', async (
     ending.abort();
     systemctl.remove();
   }
+});
+
+test('systemctl is not started again until a unit starts or ends', async () => {
+  const systemctl = fakeProgram('systemctl', "console.log('running');");
+  const units = join(systemctl.directory, 'units');
+  mkdirSync(units);
+  const ending = new AbortController();
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  onTestFinished(() => {
+    ending.abort();
+    vi.useRealTimers();
+    systemctl.remove();
+  });
+  /** A poll is over when it has set the timer of the next one. */
+  async function callsAfterPoll(): Promise<number> {
+    while (vi.getTimerCount() === 0) await delay(10);
+    return systemctl.calls().filter((args) => !args.includes('--wait')).length;
+  }
+  watchSystem(() => {}, ending.signal, units);
+  expect(await callsAfterPoll()).toBe(1);
+  vi.advanceTimersByTime(30_000);
+  expect(await callsAfterPoll()).toBe(1);
+  utimesSync(units, 1, 1);
+  vi.advanceTimersByTime(30_000);
+  expect(await callsAfterPoll()).toBe(2);
 });
 
 test('the serial console may appear arbitrarily late', () => {

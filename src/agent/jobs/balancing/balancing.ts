@@ -44,6 +44,8 @@ export interface BalancedJobs {
 export interface BalancerOptions {
   readonly machine: () => MachineSnapshot;
   readonly views: () => readonly NodeView[];
+  /** Brings the flags of `machine` up to date when a job is offered. */
+  readonly beforeVerdict?: () => void;
   /** Adoption candidates. */
   readonly processes?: AdoptableProcesses | undefined;
   /** Other nodes' adopted processes that compute here. */
@@ -151,8 +153,10 @@ export function startBalancer(node: ThisNode, options: BalancerOptions) {
     placeProcess,
     adoption,
     /** Returns the reason to refuse a job that another node offers, or undefined to accept it. */
-    verdict: (from: number, offered: JobOffer) =>
-      isClosed ? 'late' : admit(inputs.own(), inputs.jobs(), inputs.underWay(), from, offered),
+    verdict(from: number, offered: JobOffer) {
+      options.beforeVerdict?.();
+      return isClosed ? 'late' : admit(inputs.own(), inputs.jobs(), inputs.underWay(), from, offered);
+    },
     /** Returns true while a job or process is arriving or leaving. */
     isMoving,
     /** Ignores the next seconds' background load. Call it when a job has started, ended or moved. */
