@@ -3,6 +3,9 @@
 //   // biome-ignore lint/plugin/recursiveDeletion: this function has created the directory
 //
 // Biome reports a suppression that has no reason, or that no longer applies. deletions.mjs checks other languages.
+//
+// The rules see every call and string, and Biome's interpreter is slow at regular expressions. So each rule first
+// compares plain text.
 // @ts-expect-error Biome itself provides this module, when it loads a plugin.
 import { ast, defineRule, registerDiagnostic } from '@biomejs/runtime/plugin';
 import { deletingCommand } from './deletions.mjs';
@@ -23,10 +26,7 @@ export const jsonParse = defineRule({
 export const recursiveDeletion = defineRule({
   query: ast('JS_CALL_EXPRESSION', 'JS_STRING_LITERAL_EXPRESSION', 'JS_TEMPLATE_CHUNK_ELEMENT'),
   run(node) {
-    const deletes =
-      node.kind === 'JS_CALL_EXPRESSION'
-        ? treeRemovers.includes(calledName(node)) || isRecursiveRm(node)
-        : isDeletingText(node);
+    const deletes = node.kind === 'JS_CALL_EXPRESSION' ? isTreeRemover(node) : isDeletingText(node);
     if (deletes)
       registerDiagnostic(node, 'error', 'Delete only what farm has made. Say what proves that for this tree.');
   },
@@ -35,7 +35,7 @@ export const recursiveDeletion = defineRule({
 export const recursiveRm = defineRule({
   query: ast('JS_CALL_EXPRESSION'),
   run(node, { filePath }) {
-    if (!isInSource(filePath) || !isRecursiveRm(node)) return;
+    if (!isRecursiveRm(node) || !isInSource(filePath)) return;
     registerDiagnostic(node, 'error', "Node's recursive rm enters mount points. Use removeTree.");
   },
 });
@@ -43,7 +43,7 @@ export const recursiveRm = defineRule({
 export const copiedIterator = defineRule({
   query: ast('JS_STATIC_MEMBER_EXPRESSION'),
   run(node, { filePath }) {
-    if (!runsOnNode(filePath)) return;
+    if (!node.text.startsWith('[...') || !runsOnNode(filePath)) return;
     if (/^\[\.{3}[\w.]+\.(keys|values|entries)\(\)\]\s*\.(some|every|find|reduce)$/.test(node.text))
       registerDiagnostic(node, 'error', 'An iterator has this method too. Leave out the array.');
   },
@@ -52,7 +52,8 @@ export const copiedIterator = defineRule({
 export const copiedList = defineRule({
   query: ast('JS_CALL_EXPRESSION'),
   run(node, { filePath }) {
-    if (runsOnNode(filePath) && /^([\w.]+)\.set\([^,]+, \[\.{3}\(\1\.get\(/.test(node.text))
+    if (!node.text.includes('.get(') || !runsOnNode(filePath)) return;
+    if (/^([\w.]+)\.set\([^,]+, \[\.{3}\(\1\.get\(/.test(node.text))
       registerDiagnostic(node, 'error', 'Add to a list in a map with `map.getOrInsert(key, []).push(value)`.');
   },
 });
@@ -64,7 +65,8 @@ function runsOnNode(filePath) {
 
 /** Returns true for a file of src/, and false for one of scripts/, which only maintainers run. */
 function isInSource(filePath) {
-  return /(?:^|.*\/)(src|scripts)\//.exec(filePath)?.[1] === 'src';
+  const path = `/${filePath}`;
+  return path.lastIndexOf('/src/') > path.lastIndexOf('/scripts/');
 }
 
 /** Returns `rm` for both `rm(path)` and `fs.rm(path)`. */
@@ -72,13 +74,20 @@ function calledName(call) {
   return /\w*$/.exec(call.callee.text)?.[0] ?? '';
 }
 
+function isTreeRemover(call) {
+  return (call.callee.text.includes('remove') && treeRemovers.includes(calledName(call))) || isRecursiveRm(call);
+}
+
 /** Options that are passed in a variable may be recursive, too. */
 function isRecursiveRm(call) {
+  if (!call.callee.text.includes('rm')) return false;
   return /^rm(dir)?(Sync)?$/.test(calledName(call)) && /\brecursive\b|, \w*[oO]ptions\)$/.test(call.arguments.text);
 }
 
 /** Returns true for a shell command that deletes a tree, and for the first word of one that is given as a list. */
 function isDeletingText(node) {
-  if (node.text === "'rm'") return deletingCommand.test(node.parent.text.replace(/\s+/g, ' '));
-  return deletingCommand.test(node.text);
+  const { text } = node;
+  if (text === "'rm'") return deletingCommand.test(node.parent.text.replace(/\s+/g, ' '));
+  const mayDelete = text.includes('rm') || text.includes('-') || text.includes('(');
+  return mayDelete && deletingCommand.test(text);
 }

@@ -41,9 +41,10 @@ const neededFeatures = { sealed: ['sssd'], slurm: ['sssd'], standby: ['backup'],
 export const layers = defineRule({
   query: ast('JS_MODULE_SOURCE'),
   run(node, { filePath }) {
-    const [, file] = /(?:^|.*\/)src\/(.+)$/.exec(filePath) ?? [];
-    const specifier = node.text.replace(/^\s*['"]|['"]\s*$/g, '');
-    if (file === undefined || !specifier.startsWith('.')) return;
+    // Biome's interpreter is slow at regular expressions, and this runs for every import.
+    const file = `/${filePath}`.split('/src/').at(-1);
+    const specifier = node.text.trim().slice(1, -1);
+    if (!specifier.startsWith('.')) return;
     // package.json is outside src/ and imports nothing.
     if (specifier.endsWith('/package.json')) return;
     const error = importError(file, resolved(file, specifier));
@@ -87,7 +88,7 @@ function jobKindImportError(file, target) {
 
 /** Returns why `file` may not import `target`, if that belongs to a feature. */
 function featureImportError(file, target) {
-  const [own, other] = [file, target].map((path) => /^features\/([^/]+)\//.exec(path)?.[1]);
+  const [own, other] = [file, target].map((path) => (path.startsWith('features/') ? path.split('/')[1] : undefined));
   if (other === undefined || other === own) return undefined;
   if (own === undefined)
     return `The core imports no feature, and this file is in ${other}. Use a hook of src/feature.ts, or move the code.`;
