@@ -27,6 +27,8 @@ const machines = { setupFiles, expect: slowExpect, chaiConfig, testTimeout: 600_
 const large = ['test/machines/{batch-native,devices,farm,router,sealed}.test.ts'];
 /** Boot tests that keep three nodes busy, and need an otherwise idle host. */
 const alone = ['test/machines/{nodes,spreading}.test.ts'];
+/** Keeps Vite's transforms in node_modules/, where other projects and later runs find those of unchanged files. */
+const cached = { fsModuleCache: true };
 
 export default defineConfig({
   test: {
@@ -82,6 +84,6 @@ export default defineConfig({
           fileParallelism: false,
         },
       },
-    ].map((project) => ({ ...project, plugins })),
+    ].map(({ test }) => ({ test: { ...cached, ...test }, plugins })),
   },
 });

@@ -114,9 +114,9 @@ if (parts.length > 0) {
 
 await runInParallel('checks', [
   { name: 'biome', words: ['npx', '--no-install', 'biome', 'check', '--error-on-warnings'] },
-  { name: 'tsc', words: ['npx', '--no-install', 'tsc', '--noEmit'] },
-  { name: 'tsc, programs', words: ['npx', '--no-install', 'tsc', '-p', 'tsconfig.programs.json'] },
-  { name: 'tsc, browser', words: ['npx', '--no-install', 'tsc', '-p', 'src/web/browser'] },
+  { name: 'tsc', words: tsc('source', 'tsconfig.json') },
+  { name: 'tsc, programs', words: tsc('programs', 'tsconfig.programs.json') },
+  { name: 'tsc, browser', words: tsc('browser', 'src/web/browser') },
   { name: 'knip', words: ['npx', '--no-install', 'knip'] },
   { name: 'scripts/programs.mjs', words: ['node', 'scripts/programs.mjs'] },
 ]);
@@ -147,6 +147,11 @@ if (wanted.includes('boot')) {
   await Promise.all([vitest('boot-large'), vitest('boot')]);
 }
 exitIfFailed();
+
+/** Returns the command that checks a project's types. Its record in .farm/ lets the next run skip unchanged files. */
+function tsc(/** @type {string} */ name, /** @type {string} */ project) {
+  return ['npx', '--no-install', 'tsc', '-p', project, '--incremental', '--tsBuildInfoFile', `.farm/tsc/${name}.json`];
+}
 
 function isSuite(/** @type {string} */ word) {
   return Object.hasOwn(suites, word);
