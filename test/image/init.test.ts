@@ -71,6 +71,8 @@ sleep() {
     [ "\${now%.*}" -lt SECONDS ] || exit 0
 }
 usleep() {
+    # A download takes no virtual time, however long a busy machine lets its process wait.
+    [ -z "$job" ] || wait "$job"
     microseconds=$((microseconds + $1))
     [ $((microseconds % 1000000)) != 0 ] || sleep 1
 }
@@ -82,7 +84,7 @@ xargs() { case "$*" in *modprobe*) tr '\\0' '\\n' >>TOP/drivers ;; *) command xa
 mknod() { echo "$*" >>TOP/nodes; }
 uname() { echo 6.12; }
 hostname() { :; }
-wget() { case "$*" in *.advice) cat TOP/advice ;; *) echo registered ;; esac; }
+wget() { case "$*" in *.advice) cat TOP/advice ;; *.pieces) command sleep 0.1 ;; *) echo registered ;; esac; }
 nc() { :; }
 `;
 
