@@ -3,18 +3,23 @@ import { chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeEach, describe, expect, it } from 'vitest';
 import { powerByIpmi, stateIn } from '../../src/power/ipmi.ts';
-import { fakeProgram } from '../support/on-path.ts';
+import { fakeShellProgram } from '../support/on-path.ts';
 
-const tool = fakeProgram(
+const tool = fakeShellProgram(
   'ipmitool',
-  `const { readFileSync, writeFileSync } = require('node:fs');
-const state = __dirname + '/state';
-const word = args.at(-1);
-if (readFileSync(args[args.indexOf('-f') + 1], 'utf8') !== 'geheim\\n') { console.error('RAKP 2 HMAC is invalid'); process.exit(1); }
-const refusal = readFileSync(__dirname + '/refusal', 'utf8');
-if (refusal !== '' && args.includes('ADMINISTRATOR')) { console.error(refusal); process.exit(1); }
-if (word === 'status') console.log('Chassis Power is ' + readFileSync(state, 'utf8'));
-else { writeFileSync(state, word === 'off' ? 'off' : 'on'); console.log('Chassis Power Control: ' + word); }`,
+  /* sh */ `here=$(dirname "$0") word='' file=''
+for next; do
+    [ "$word" != -f ] || file=$next
+    word=$next
+done
+echo geheim | cmp -s - "$file" || { echo 'RAKP 2 HMAC is invalid' >&2 && exit 1; }
+case " $* " in *' ADMINISTRATOR '*) ! grep . "$here/refusal" >&2 || exit 1 ;; esac
+case $word in
+    status) echo "Chassis Power is $(cat "$here/state")" && exit ;;
+    off) printf off >"$here/state" ;;
+    *) printf on >"$here/state" ;;
+esac
+echo "Chassis Power Control: $word"`,
 );
 const { directory } = tool;
 const passwordFile = join(directory, 'bmc');

@@ -26,7 +26,7 @@ import { socketUnits } from '../../../src/host/systemd/socket-units.ts';
 import { installUnits, isUnitOf, writeUnits } from '../../../src/host/systemd/unit-install.ts';
 import { commandNamed } from '../../support/commands.ts';
 import { needs } from '../../support/needs.ts';
-import { type FakeProgram, fakeProgram } from '../../support/on-path.ts';
+import { type FakeProgram, fakeShellProgram } from '../../support/on-path.ts';
 import { type CommandResult, runCommand } from '../../support/run-command.ts';
 
 let top = '';
@@ -42,7 +42,8 @@ const orders = (): readonly string[] =>
 /** Sets the fake systemctl's output and exit status by arguments. */
 function answer(answers: Readonly<Record<string, readonly [string, number]>>): void {
   const all = { 'is-system-running': ['degraded', 1], 'is-active farm.service': ['inactive', 3], ...answers };
-  writeFileSync(join(systemctl.directory, 'answers.json'), JSON.stringify(all));
+  for (const [words, [said, status]] of Object.entries(all))
+    writeFileSync(join(systemctl.directory, `systemctl ${words}`), `echo '${said}'; exit ${status}`);
 }
 
 async function whileServed(act: () => Promise<CommandResult>): Promise<CommandResult> {
@@ -59,10 +60,7 @@ beforeEach(() => {
     join(top, 'farm.yaml'),
     'name: lab\nsealed: false\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\n',
   );
-  systemctl = fakeProgram(
-    'systemctl',
-    "const [said, status] = require('./answers.json')[args.join(' ')] ?? ['', 0]; console.log(said); process.exitCode = status;",
-  );
+  systemctl = fakeShellProgram('systemctl', '[ ! -e "$0 $*" ] || . "$0 $*"');
   answer({});
 });
 afterEach(() => {
