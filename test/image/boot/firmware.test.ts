@@ -1,6 +1,6 @@
 // Tests that the firmware required by initramfs modules is copied from the root.
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
@@ -8,6 +8,7 @@ import { findFirmware } from '../../../src/image/boot/firmware.ts';
 import { buildInitramfs, type InitramfsOptions } from '../../../src/image/boot/initramfs.ts';
 import { unpackInitramfs } from '../../../src/image/boot/initramfs-compression.ts';
 import { cpioFile } from '../../../src/image/formats/cpio.ts';
+import { smallBusybox } from './small-busybox.ts';
 
 let top: string;
 beforeEach(() => {
@@ -74,8 +75,6 @@ describe('module firmware', () => {
   });
 });
 
-const busybox = ['/bin/busybox', '/usr/bin/busybox'].find((path) => existsSync(path));
-
 function initramfsOptions(): InitramfsOptions {
   return {
     moduleFile: (path) => join(top, 'modules', path),
@@ -84,7 +83,7 @@ function initramfsOptions(): InitramfsOptions {
     rootDirectory: top,
     firmwareDirectory: join(top, 'firmware'),
     modules: 'all',
-    busybox: busybox ?? '',
+    busybox: smallBusybox(top),
     workDirectory: join(top, 'work'),
     modulus: undefined,
     epoch: 0,
@@ -93,60 +92,51 @@ function initramfsOptions(): InitramfsOptions {
   };
 }
 
-test.skipIf(busybox === undefined)(
-  'an initramfs has module firmware in /lib/firmware, and lists modules whose firmware is missing',
-  async () => {
-    write('modules/kernel/bnx2.ko', module('bnx2/a.fw'));
-    write('modules/kernel/bna.ko', module('ctfw.bin'));
-    write('modules/modules.dep', 'kernel/bnx2.ko:\nkernel/bna.ko:\n');
-    for (const table of ['builtin', 'softdep', 'alias']) write(`modules/modules.${table}`, '');
-    write('firmware/bnx2/a.fw', 'what the card runs');
-    const { bytes, about } = await buildInitramfs(initramfsOptions());
-    expect(about).toMatchObject({ modules: 2, choice: 'all', lacksFirmware: ['bna'] });
-    expect(execFileSync('zstd', ['-dcq'], { input: bytes, maxBuffer: 1e8 }).toString('latin1')).toMatch(
-      /lib\/firmware\/bnx2\/a\.fw\0+what the card runs/,
-    );
-  },
-);
+test('an initramfs has module firmware in /lib/firmware, and lists modules whose firmware is missing', async () => {
+  write('modules/kernel/bnx2.ko', module('bnx2/a.fw'));
+  write('modules/kernel/bna.ko', module('ctfw.bin'));
+  write('modules/modules.dep', 'kernel/bnx2.ko:\nkernel/bna.ko:\n');
+  for (const table of ['builtin', 'softdep', 'alias']) write(`modules/modules.${table}`, '');
+  write('firmware/bnx2/a.fw', 'what the card runs');
+  const { bytes, about } = await buildInitramfs(initramfsOptions());
+  expect(about).toMatchObject({ modules: 2, choice: 'all', lacksFirmware: ['bna'] });
+  expect(execFileSync('zstd', ['-dcq'], { input: bytes, maxBuffer: 1e8 }).toString('latin1')).toMatch(
+    /lib\/firmware\/bnx2\/a\.fw\0+what the card runs/,
+  );
+});
 
-test.skipIf(busybox === undefined)(
-  "an initramfs has the wired drivers in staging with their helpers, and the root's modprobe.d for them",
-  async () => {
-    const staging = ['qlge', 'wifi', 'library'].map((name) => `kernel/drivers/staging/${name}.ko`);
-    for (const path of [...staging, 'kernel/helper.ko']) write(`modules/${path}`, 'alloc_etherdev_mqs\0');
-    write('modules/kernel/cfg80211.ko', '');
-    const tables = {
-      dep: `${staging[0]}:\n${staging[1]}: kernel/cfg80211.ko\n${staging[2]}:\nkernel/helper.ko:\nkernel/cfg80211.ko:\n`,
-      alias: 'alias pci:v1* qlge\nalias usb:v1* wifi\n',
-      weakdep: 'weakdep qlge helper\n',
-      builtin: 'kernel/af_packet.ko\n',
-    };
-    for (const [name, text] of Object.entries(tables)) write(`modules/modules.${name}`, text);
-    write('usr/lib/modprobe.d/a.conf', 'options qlge hidden=1\n');
-    write('usr/lib/modprobe.d/b.conf', 'blacklist helper\nblacklist wifi\n');
-    write('etc/modprobe.d/a.conf', 'options qlge debug=1\nalias pci:v2* qlge\ninstall qlge /opt/load\n');
-    write('initramfs', (await buildInitramfs({ ...initramfsOptions(), modules: ['ethernet'] })).bytes);
-    const archive = await unpackInitramfs(join(top, 'initramfs'));
-    const text = (path: string): string => String(cpioFile(archive, path));
-    expect(text('lib/modules/6.12.1/modules.dep')).toBe(`${staging[0]}:\nkernel/helper.ko:\n`);
-    expect(text('etc/modprobe.d/image.conf')).toBe('options qlge debug=1\nblacklist helper\n');
-    expect(text('lib/modules/6.12.1/modules.alias')).toBe('alias pci:v1* qlge\nalias pci:v2* qlge\n');
-  },
-);
+test("an initramfs has the wired drivers in staging with their helpers, and the root's modprobe.d for them", async () => {
+  const staging = ['qlge', 'wifi', 'library'].map((name) => `kernel/drivers/staging/${name}.ko`);
+  for (const path of [...staging, 'kernel/helper.ko']) write(`modules/${path}`, 'alloc_etherdev_mqs\0');
+  write('modules/kernel/cfg80211.ko', '');
+  const tables = {
+    dep: `${staging[0]}:\n${staging[1]}: kernel/cfg80211.ko\n${staging[2]}:\nkernel/helper.ko:\nkernel/cfg80211.ko:\n`,
+    alias: 'alias pci:v1* qlge\nalias usb:v1* wifi\n',
+    weakdep: 'weakdep qlge helper\n',
+    builtin: 'kernel/af_packet.ko\n',
+  };
+  for (const [name, text] of Object.entries(tables)) write(`modules/modules.${name}`, text);
+  write('usr/lib/modprobe.d/a.conf', 'options qlge hidden=1\n');
+  write('usr/lib/modprobe.d/b.conf', 'blacklist helper\nblacklist wifi\n');
+  write('etc/modprobe.d/a.conf', 'options qlge debug=1\nalias pci:v2* qlge\ninstall qlge /opt/load\n');
+  write('initramfs', (await buildInitramfs({ ...initramfsOptions(), modules: ['ethernet'] })).bytes);
+  const archive = await unpackInitramfs(join(top, 'initramfs'));
+  const text = (path: string): string => String(cpioFile(archive, path));
+  expect(text('lib/modules/6.12.1/modules.dep')).toBe(`${staging[0]}:\nkernel/helper.ko:\n`);
+  expect(text('etc/modprobe.d/image.conf')).toBe('options qlge debug=1\nblacklist helper\n');
+  expect(text('lib/modules/6.12.1/modules.alias')).toBe('alias pci:v1* qlge\nalias pci:v2* qlge\n');
+});
 
-test.skipIf(busybox === undefined).each([1, 5, 9, 13])(
-  'microcode is uncompressed, first and aligned, with %i bytes for AMD',
-  async (size) => {
-    for (const table of ['dep', 'builtin', 'softdep', 'alias']) write(`modules/modules.${table}`, '');
-    write('firmware/amd-ucode/microcode_amd_fam17h.bin', 'a'.repeat(size));
-    write('firmware/amd-ucode/microcode_amd_fam17h.bin.asc', 'signature');
-    write('firmware/intel-ucode/06-3c-03.initramfs', '<haswell>');
-    for (const name of ['06-97-02', '06-97-05']) write(`firmware/intel-ucode/${name}`, '<alder lake>');
-    const { bytes } = await buildInitramfs(initramfsOptions());
-    expect(String(cpioFile(bytes, 'kernel/x86/microcode/AuthenticAMD.bin'))).toBe('a'.repeat(size));
-    expect(String(cpioFile(bytes, 'kernel/x86/microcode/GenuineIntel.bin'))).toBe('<haswell><alder lake>');
-    expect(bytes.indexOf('<haswell>') % 16).toBe(0);
-    write('initramfs', bytes);
-    expect(String(cpioFile(await unpackInitramfs(join(top, 'initramfs')), 'init'))).toMatch(/^#!/);
-  },
-);
+test.each([1, 5, 9, 13])('microcode is uncompressed, first and aligned, with %i bytes for AMD', async (size) => {
+  for (const table of ['dep', 'builtin', 'softdep', 'alias']) write(`modules/modules.${table}`, '');
+  write('firmware/amd-ucode/microcode_amd_fam17h.bin', 'a'.repeat(size));
+  write('firmware/amd-ucode/microcode_amd_fam17h.bin.asc', 'signature');
+  write('firmware/intel-ucode/06-3c-03.initramfs', '<haswell>');
+  for (const name of ['06-97-02', '06-97-05']) write(`firmware/intel-ucode/${name}`, '<alder lake>');
+  const { bytes } = await buildInitramfs(initramfsOptions());
+  expect(String(cpioFile(bytes, 'kernel/x86/microcode/AuthenticAMD.bin'))).toBe('a'.repeat(size));
+  expect(String(cpioFile(bytes, 'kernel/x86/microcode/GenuineIntel.bin'))).toBe('<haswell><alder lake>');
+  expect(bytes.indexOf('<haswell>') % 16).toBe(0);
+  write('initramfs', bytes);
+  expect(String(cpioFile(await unpackInitramfs(join(top, 'initramfs')), 'init'))).toMatch(/^#!/);
+});

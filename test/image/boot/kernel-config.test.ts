@@ -1,6 +1,6 @@
 // Builds initramfs files for kernels that are configured differently.
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
@@ -8,6 +8,7 @@ import { buildInitramfs, extractBusybox } from '../../../src/image/boot/initramf
 import { joinInitramfs, readPartsIndex, splitInitramfs } from '../../../src/image/boot/initramfs-parts.ts';
 import { kernelCompressions, parseKernelConfig, readKernelConfig } from '../../../src/image/boot/kernel-config.ts';
 import { cpioFile, decodeCpio } from '../../../src/image/formats/cpio.ts';
+import { smallBusybox } from './small-busybox.ts';
 
 let top: string;
 beforeEach(() => {
@@ -47,9 +48,7 @@ test.each(['boot/config-1', 'usr/lib/modules/1/config', 'lib/modules/1/build/.co
   },
 );
 
-const busybox = ['/bin/busybox', '/usr/bin/busybox'].find((path) => existsSync(path));
-
-describe.skipIf(busybox === undefined)('an initramfs', () => {
+describe('an initramfs', () => {
   const signal = new AbortController().signal;
   const unpacked = (program: string, input: Buffer): Buffer =>
     execFileSync(program, ['-dc'], { input, maxBuffer: 1e8 });
@@ -72,7 +71,7 @@ describe.skipIf(busybox === undefined)('an initramfs', () => {
       rootDirectory: top,
       firmwareDirectory: join(top, 'firmware'),
       modules: 'all',
-      busybox: busybox ?? '',
+      busybox: smallBusybox(top),
       workDirectory: join(top, 'work'),
       modulus: undefined,
       epoch: 0,
@@ -97,7 +96,7 @@ describe.skipIf(busybox === undefined)('an initramfs', () => {
     for (const archive of [whole, partial, driver]) expect(archive.toString('hex', 0, magic.length / 2)).toBe(magic);
     expect(String(cpioFile(unpacked(program, driver), 'lib/modules/1/kernel/b.ko'))).toBe('driver b');
     await extractBusybox(join(top, 'initramfs'), join(top, 'busybox'), signal);
-    expect(readFileSync(join(top, 'busybox')).equals(readFileSync(busybox ?? ''))).toBe(true);
+    expect(readFileSync(join(top, 'busybox')).equals(readFileSync(smallBusybox(top)))).toBe(true);
   });
 
   test('has plain modules, and modprobe wherever a kernel calls it', async () => {
