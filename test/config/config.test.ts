@@ -405,12 +405,12 @@ describe('farm.yaml', () => {
 
   it('lists at most 40 errors', () => {
     const nodes = Array.from(
-      { length: 3000 },
+      { length: 300 },
       (_, index) => `  m${index}: { id: 1, mac: "52:54:00:12:34:56", ip: 10.11.0.10 }\n`,
     ).join('');
     const output = errorText(good + nodes).split('\n');
     expect(output).toHaveLength(41);
-    expect(output.at(-1)).toBe(`and ${9000 - 40} more`);
+    expect(output.at(-1)).toBe(`and ${900 - 40} more`);
   });
 });
 

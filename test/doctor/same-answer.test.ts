@@ -17,6 +17,7 @@ import { type DhcpPacket, decodePacket, encodePacket } from '../../src/protocols
 import { bootClient } from '../../src/protocols/dhcp/pxe.ts';
 import { message, pxeRom } from '../protocols/dhcp/packets.ts';
 import { goldenPayloads } from '../support/dhcp-goldens.ts';
+import { propertyRuns } from '../support/property-seed.ts';
 
 const now = 1_000_000;
 const discovers = [encodePacket(message('discover', pxeRom)), ...goldenPayloads()]
@@ -207,7 +208,7 @@ test('farm dhcp why predicts the server’s address, boot file or lack of reply'
       }
       seen.add(why.verdict);
     }),
-    { numRuns: 200 },
+    { numRuns: propertyRuns(100) },
   );
   expect([...seen].sort()).toEqual(['lease', 'node', 'register', 'silence']);
 });

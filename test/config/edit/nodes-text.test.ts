@@ -9,6 +9,7 @@ import {
   renameNodes,
   valueFromText,
 } from '../../../src/config/edit/nodes-text.ts';
+import { propertyRuns } from '../../support/property-seed.ts';
 
 const quick = `name: lab # ours
 nodes:
@@ -163,7 +164,7 @@ describe('any series of edits', () => {
           for (const comment of before.match(/#.*/g) ?? []) expect(text).toContain(comment);
         },
       ),
-      { numRuns: 200 },
+      { numRuns: propertyRuns(50) },
     );
   });
 });

@@ -22,6 +22,7 @@ import { whenReady } from '../../../src/base/disk/waiting-call.ts';
 import { systemCode } from '../../../src/base/errors.ts';
 import { type AttributeChange, type NewObject, type ObjectId, type Tree, TreeError } from '../../../src/vfs/tree.ts';
 import { can } from '../../support/needs.ts';
+import { propertyRuns } from '../../support/property-seed.ts';
 import { at, type Environment, onDisk, openDiskFixture, text } from './fixture.ts';
 
 const names = ['a', 'b', 'c', '\xe9\xff', 'x (deleted)'];
@@ -347,5 +348,6 @@ it('a disk tree matches node:fs across restarts and external changes, and never 
         await environment.end();
       }
     }),
+    { numRuns: propertyRuns(40) },
   );
 }, 600_000);

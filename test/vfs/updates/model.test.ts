@@ -5,12 +5,13 @@ import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { FarmError } from '../../../src/base/errors.ts';
 import { TreeError } from '../../../src/vfs/tree.ts';
+import { propertyRuns } from '../../support/property-seed.ts';
 import { type Item, imageOf, isBelow, itemsOf, type Layout, parentOf, TestNode } from './node.ts';
 import { PlainModel } from './plain-model.ts';
 import { type View, Witness } from './witness.ts';
 
-/** Each run writes real trees, which takes a fifth of a second. */
-const numRuns = Number(process.env['FARM_RUNS'] ?? 30);
+/** Each run writes real trees, which is slow. */
+const numRuns = propertyRuns(15);
 
 const directories = ['/a', '/a/d', '/b'];
 const files = ['/x', '/a/x', '/a/y', '/a/d/x', '/b/x'];

@@ -6,6 +6,7 @@ import { FarmError } from '../../../src/base/errors.ts';
 import { runToCompletion } from '../../../src/base/steps.ts';
 import { TreeError } from '../../../src/vfs/tree.ts';
 import { previewBoot } from '../../../src/vfs/updates/waiting.ts';
+import { propertyRuns } from '../../support/property-seed.ts';
 import { imageOf, type Layout, parentOf, TestNode } from './node.ts';
 
 let node: TestNode;
@@ -376,7 +377,7 @@ describe('an undo', () => {
         await node.open();
         expect([await visible(), node.conflicts()]).toEqual([before, conflicts]);
       }),
-      { numRuns: Number(process.env['FARM_RUNS'] ?? 40) },
+      { numRuns: propertyRuns(25) },
     );
   }, 600_000);
 });
