@@ -1,4 +1,4 @@
-// Projects that CI runs: unit (no root, about a minute), interop (third-party clients, needs root), boot,
+// Projects that CI runs: unit (no root), interop (servers, compilers and third-party clients; needs root), boot,
 // boot-large and boot-alone (QEMU). Long ones, of half an hour and more, are asked for.
 import { defineConfig } from 'vitest/config';
 import { longFiles } from './scripts/release/test-files.ts';

@@ -14,7 +14,9 @@ scripts/test-deb.mjs: { load: single, measured: 5.3 }
 test/interop/deputy/differential.test.ts:deep: { load: multi, measured: 5.3 }
 test/interop/cli/npm-installs.test.ts: { load: single, measured: 3.1 }
 test/interop/deputy/deputy-budgets.test.ts: { load: alone, measured: 0.6 }
+test/interop/features/optional.test.ts: { load: single, measured: 2.3 }
 test/interop/features/school/school-model.test.ts: { load: single, measured: 9.3 }
+test/interop/protocols/tftp/server.test.ts:deep: { load: single, estimated: 0.3 }
 test/long/account-ids.test.ts: { load: single, measured: 5.8 }
 test/long/adoption.test.ts: { load: light, measured: 5.6 }
 test/long/batch-boots.test.ts: { load: multi, measured: 7.1, shares: batch-images }
@@ -92,7 +94,6 @@ test/machines/sealed.test.ts: { load: single, measured: 10.6 }
 test/machines/spreading.test.ts: { load: alone, measured: 13 }
 test/machines/trusted-nodes.test.ts: { load: alone, estimated: 3 }
 test/machines/ways.test.ts: { load: multi, measured: 5.1 }
-test/reference/features.test.ts: { load: single, measured: 2.3 }
 test/protocols/nfs/concurrent.test.ts:deep: { load: single, measured: 7.5 }
 test/vfs/faults.test.ts:deep: { load: single, measured: 2.5 }
 test/vfs/updates/model.test.ts:deep: { load: single, measured: 3.8 }

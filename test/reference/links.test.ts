@@ -48,7 +48,7 @@ describe.each(pages)('%s', (page) => {
   });
 
   it('mentions only project files that exist', () => {
-    // Examples in TypeScript are compiled instead, by features.test.ts.
+    // Examples in TypeScript are compiled instead, by optional.test.ts.
     const prose = text.replace(/^```ts\b.*?^```$/gms, '');
     const named = [...prose.matchAll(/(?<![\w./:$*-]|\]\()(?:[\w.-]+\/)+[\w.-]+\.(?:ts|mjs|md|svg)\b/g)].map(
       ([path]) => path,

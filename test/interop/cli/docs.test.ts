@@ -25,7 +25,7 @@ const elsewhere: readonly (readonly [RegExp, string])[] = [
   [/^farm rollout start/, 'needs a server and nodes: test/interop/features/rollout/rollout.test.ts'],
   [/^farm image kit/, 'needs a built image: test/long/other-roots.test.ts'],
   [/^npm run package/, 'needs the source tree: test/interop/cli/package-deb.test.ts, scripts/test-deb.mjs'],
-  [/^(npm run (bench:|test:long)|node bench\/)/, 'needs the source tree: test/reference/benchmarks.test.ts'],
+  [/^(npm run (bench:|test:long)|node bench\/)/, 'needs the source tree: test/interop/reference/benchmarks.test.ts'],
   [/^farm -C \/srv\/farm (add-node|status)/, 'needs a server and a PC: test/long/quick-start.test.ts'],
   [/^farm serve/, 'needs the NIC eth1: test/interop/server/serve.test.ts, http-nginx.test.ts'],
   [/^farm doctor$/, 'needs the NIC eth1: test/interop/doctor/doctor.test.ts'],
@@ -57,7 +57,7 @@ const elsewhere: readonly (readonly [RegExp, string])[] = [
 
 /** Pages that assume an existing farm instead of creating one. */
 const prepared = /^(nodes|images)\/|^server\/(service|https)\.md$|^jobs\/slurm\.md$/;
-/** test/long/start.test.ts and rack.test.ts follow the two guides, and test/reference/features.test.ts the one on features. */
+/** test/long/start.test.ts and rack.test.ts follow the two guides, and ../features/optional.test.ts the one on features. */
 const excluded = /^reference\/|^getting-started\/(classroom|cluster)\.md$|^writing-a-feature\.md$/;
 const files = readdirSync(join(top, 'docs'), { recursive: true, encoding: 'utf8' });
 const pages = ['README.md', ...files.filter((name) => name.endsWith('.md') && !excluded.test(name))];

@@ -5,7 +5,7 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, syml
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { command, top } from './support/farm-under-test.ts';
+import { command, top } from '../support/farm-under-test.ts';
 
 const copy = mkdtempSync(join(tmpdir(), 'farm-scripts-'));
 const programs = ['scripts', 'bench']

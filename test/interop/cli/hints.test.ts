@@ -4,9 +4,9 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { directoryNote } from '../../src/cli/directory-note.ts';
-import { command } from '../support/farm-under-test.ts';
-import { makeImage } from '../support/made-image.ts';
+import { directoryNote } from '../../../src/cli/directory-note.ts';
+import { command } from '../../support/farm-under-test.ts';
+import { makeImage } from '../../support/made-image.ts';
 
 const parent = mkdtempSync(join(tmpdir(), 'farm-hints-'));
 const directory = join(parent, "Ann's room");

@@ -5,9 +5,9 @@ import { chownSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, st
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { imagesSource } from '../../src/image/recipe.ts';
-import { generateImageKey, publicModulus, readImageKey, signBytes, signFile } from '../../src/image/sign.ts';
-import { needs } from '../support/needs.ts';
+import { imagesSource } from '../../../src/image/recipe.ts';
+import { generateImageKey, publicModulus, readImageKey, signBytes, signFile } from '../../../src/image/sign.ts';
+import { needs } from '../../support/needs.ts';
 
 let directory: string;
 beforeAll(() => {

@@ -3,8 +3,8 @@ import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import manifest from '../../package.json' with { type: 'json' };
-import { type AgentWorkspace, createAgentWorkspace, launch, network, runAgent } from './launch.ts';
+import manifest from '../../../package.json' with { type: 'json' };
+import { type AgentWorkspace, createAgentWorkspace, launch, network, runAgent } from '../../agent/launch.ts';
 
 let place: AgentWorkspace;
 const own = `${network}.61`;

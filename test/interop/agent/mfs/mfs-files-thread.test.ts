@@ -5,12 +5,12 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
-import { ThreadedFiles } from '../../../src/agent/mfs/files-thread.ts';
-import type { LocalFiles } from '../../../src/agent/mfs/local-files.ts';
-import { ipv4 } from '../../../src/base/addresses.ts';
-import { handleBytes } from '../../../src/protocols/nfs/handles.ts';
-import { attributeBytes } from '../../../src/protocols/nfs/v3/attributes.ts';
-import { encodeCall } from '../../support/rpc-client.ts';
+import { ThreadedFiles } from '../../../../src/agent/mfs/files-thread.ts';
+import type { LocalFiles } from '../../../../src/agent/mfs/local-files.ts';
+import { ipv4 } from '../../../../src/base/addresses.ts';
+import { handleBytes } from '../../../../src/protocols/nfs/handles.ts';
+import { attributeBytes } from '../../../../src/protocols/nfs/v3/attributes.ts';
+import { encodeCall } from '../../../support/rpc-client.ts';
 
 const handleAndAttributes = handleBytes + attributeBytes;
 const nobody = ipv4('127.0.0.1');
@@ -23,7 +23,7 @@ beforeAll(async () => {
   scratch = mkdtempSync(join(tmpdir(), 'farm-mfs-thread-'));
   mkdirSync(join(scratch, 'top'));
   const contents = "import { serveFilesThread } from './files-thread.ts';\nserveFilesThread();\n";
-  const resolveDir = fileURLToPath(new URL('../../../src/agent/mfs', import.meta.url));
+  const resolveDir = fileURLToPath(new URL('../../../../src/agent/mfs', import.meta.url));
   await build({
     stdin: { contents, resolveDir },
     outfile: join(scratch, 'thread.mjs'),

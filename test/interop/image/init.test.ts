@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, 
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { imagesSource } from '../../src/image/recipe.ts';
+import { imagesSource } from '../../../src/image/recipe.ts';
 
 let top: string;
 beforeEach(() => {

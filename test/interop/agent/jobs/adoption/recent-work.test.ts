@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { RecentWork } from '../../../../src/agent/jobs/adoption/recent-work.ts';
+import { RecentWork } from '../../../../../src/agent/jobs/adoption/recent-work.ts';
 
 test.each([
   { does: 'only sleeps', line: '0 0', verdict: 'asleep' },

@@ -5,8 +5,8 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { longFiles } from '../../scripts/release/test-files.ts';
-import { top } from './logged.ts';
+import { longFiles } from '../../../scripts/release/test-files.ts';
+import { top } from '../../reference/logged.ts';
 
 /** Smoke run helpers, and the benchmarks in QEMU, which the long test names itself. */
 const others = ['support/smoke.mjs', 'smokes.mjs', 'boot/run.mjs', 'node/run.mjs'];

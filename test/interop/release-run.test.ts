@@ -17,11 +17,11 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { buildSync } from 'esbuild';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
-import { findChecks, selectChecks } from '../scripts/release/plan.ts';
-import type { ReleaseOptions } from '../scripts/release/run.ts';
-import type { Load } from '../scripts/release/schedule.ts';
+import { findChecks, selectChecks } from '../../scripts/release/plan.ts';
+import type { ReleaseOptions } from '../../scripts/release/run.ts';
+import type { Load } from '../../scripts/release/schedule.ts';
 
-const project = join(import.meta.dirname, '..');
+const project = join(import.meta.dirname, '../..');
 let top: string;
 
 beforeEach(() => {
@@ -51,7 +51,7 @@ function start(
     minutes: 1,
     words: ['sh', '-c', `cd .farm; printf '${name} ' >> ran; ${command}`],
   }));
-  const main = `import { testRelease } from './.farm/run.mjs';
+  const main = `import { testRelease } from '../.farm/run.mjs';
     process.exitCode = await testRelease({ ...${JSON.stringify({ top, checks, cores: 2, ...options })}, prepare() {} });`;
   const child = spawn(process.execPath, ['--input-type=module', '--eval', main], { cwd: top });
   onTestFinished(() => void child.kill());
@@ -72,7 +72,7 @@ test('long tests, long forms, fuzzers and seeded tests are found, and can be sel
     expect.arrayContaining([
       'test/long/upgrade.test.ts',
       'test/machines/nodes.test.ts', // its long form is in a file that it imports
-      'test/reference/features.test.ts',
+      'test/interop/features/optional.test.ts',
       'test/protocols/nfs/concurrent.test.ts:deep',
       'test/interop/deputy/differential.test.ts:deep',
       'test/vfs/faults.test.ts:deep',

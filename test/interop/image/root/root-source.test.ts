@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { readTar } from '../../../src/image/formats/tar-reader.ts';
-import { decompressed } from '../../../src/image/root/decompress.ts';
-import { readRoot, separateMounts } from '../../../src/image/root/root-source.ts';
+import { readTar } from '../../../../src/image/formats/tar-reader.ts';
+import { decompressed } from '../../../../src/image/root/decompress.ts';
+import { readRoot, separateMounts } from '../../../../src/image/root/root-source.ts';
 
 let top: string;
 beforeEach(() => {

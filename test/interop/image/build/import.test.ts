@@ -14,14 +14,14 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { importImage } from '../../../src/image/build/import.ts';
-import { parseMtree } from '../../../src/image/formats/mtree.ts';
-import { resolveFileInRoot } from '../../../src/image/root/links.ts';
-import { rootSource } from '../../../src/image/root/root-source.ts';
-import type { Kind } from '../../../src/vfs/tree.ts';
-import { bootableKernel, makeBootableRoot } from '../../support/bootable-root.ts';
-import { makeImage } from '../../support/made-image.ts';
-import { needs } from '../../support/needs.ts';
+import { importImage } from '../../../../src/image/build/import.ts';
+import { parseMtree } from '../../../../src/image/formats/mtree.ts';
+import { resolveFileInRoot } from '../../../../src/image/root/links.ts';
+import { rootSource } from '../../../../src/image/root/root-source.ts';
+import type { Kind } from '../../../../src/vfs/tree.ts';
+import { bootableKernel, makeBootableRoot } from '../../../support/bootable-root.ts';
+import { makeImage } from '../../../support/made-image.ts';
+import { needs } from '../../../support/needs.ts';
 
 describe('a program in a root', () => {
   const entry = (kind: Kind, target?: string) => ({ kind, target });

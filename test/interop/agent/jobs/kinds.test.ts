@@ -4,7 +4,7 @@ import { cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { top } from '../../reference/logged.ts';
+import { top } from '../../../reference/logged.ts';
 
 const emptyList = `import type { PrepareKind } from './job-kind.ts';
 export const optionalKinds: readonly PrepareKind[] = [];

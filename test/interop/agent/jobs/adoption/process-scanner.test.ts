@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { expect, onTestFinished, test } from 'vitest';
-import { ProcessScanner } from '../../../../src/agent/jobs/adoption/process-scanner.ts';
+import { ProcessScanner } from '../../../../../src/agent/jobs/adoption/process-scanner.ts';
 
 test.each([
   { costMs: 5, intervalMs: 2000 },
