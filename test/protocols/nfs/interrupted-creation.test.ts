@@ -8,7 +8,7 @@ import { statusNumbers as nfs } from '../../../src/protocols/nfs/status.ts';
 import { needs } from '../../support/needs.ts';
 import { type NfsFixture, nfsFixture } from '../../support/nfs-fixture.ts';
 import { Nfs3Client } from '../../support/nfs3-client.ts';
-import { onDisk, openDiskFixture } from '../../vfs/disk/fixture.ts';
+import { openDiskFixture } from '../../vfs/disk/fixture.ts';
 
 type Creation = (client: Nfs3Client, root: Buffer) => Promise<{ status: number }>;
 type Meanwhile = (path: string, server: NfsFixture) => unknown;
@@ -19,7 +19,7 @@ const exclusive: Creation = (client, root) => client.createExclusive(root, 'x', 
 const mkdir: Creation = (client, root) => client.mkdir(root, 'x', { mode: 0o575 });
 
 async function retransmitted(creation: Creation, meanwhile?: Meanwhile) {
-  const disk = openDiskFixture(onDisk);
+  const disk = openDiskFixture();
   onTestFinished(disk.end);
   chmodSync(disk.directory, 0o777);
   const path = join(disk.directory, 'x');

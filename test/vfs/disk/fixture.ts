@@ -13,7 +13,7 @@ export const isRoot = can('root');
 
 const tmpfsMagic = 0x01021994;
 /** A directory for temporary files in which a tree defers its reads, as it does not on tmpfs. */
-export const onDisk = statfsSync(tmpdir()).type === tmpfsMagic ? '/var/tmp' : tmpdir();
+export const onDisk = [tmpdir(), '/tmp'].find((path) => statfsSync(path).type !== tmpfsMagic) ?? '/var/tmp';
 
 export interface Environment {
   readonly directory: string;
@@ -26,7 +26,7 @@ export interface Environment {
   readonly end: () => Promise<void>;
 }
 
-export function openDiskFixture(above = tmpdir()): Environment {
+export function openDiskFixture(above = onDisk): Environment {
   const base = mkdtempSync(join(above, 'farm-disk-'));
   for (const name of ['tree', 'twin', 'outside']) mkdirSync(join(base, name));
   const events: string[] = [];

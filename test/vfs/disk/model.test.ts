@@ -23,7 +23,7 @@ import { systemCode } from '../../../src/base/errors.ts';
 import { type AttributeChange, type NewObject, type ObjectId, type Tree, TreeError } from '../../../src/vfs/tree.ts';
 import { can } from '../../support/needs.ts';
 import { propertyRuns } from '../../support/property-seed.ts';
-import { at, type Environment, onDisk, openDiskFixture, text } from './fixture.ts';
+import { at, type Environment, openDiskFixture, text } from './fixture.ts';
 
 const names = ['a', 'b', 'c', '\xe9\xff', 'x (deleted)'];
 const name = fc.constantFrom(...names);
@@ -321,7 +321,7 @@ class Check {
 it('a disk tree matches node:fs across restarts and external changes, and never reuses an object number', async () => {
   await fc.assert(
     fc.property(fc.array(operation, { minLength: 1, maxLength: 25, size: 'max' }), async (operations) => {
-      const environment = openDiskFixture(onDisk);
+      const environment = openDiskFixture();
       const check = new Check(environment);
       try {
         for (const [index, operation] of operations.entries()) {
