@@ -26,7 +26,7 @@ export function detectCompression(start: Buffer): Compression | undefined {
 
 /** Both allow 256 MiB, since a hostile stream can demand excessive memory. */
 const limits = { xz: ['--memlimit-decompress=256MiB'], bzip2: [] } as const;
-const zstdLimits = { params: { [constants.ZSTD_d_windowLogMax]: 28 } };
+const zstdOptions = { params: { [constants.ZSTD_d_windowLogMax]: 28 }, rejectGarbageAfterEnd: true };
 
 /**
  * Unrecognized data passes through unchanged. Throws `FarmError` `program.missing`, `image.packed` or an error from
@@ -48,7 +48,7 @@ export async function* decompressed(chunks: AsyncIterable<Uint8Array>): AsyncGen
   const compression = detectCompression(Buffer.concat(first).subarray(0, magicBytes));
   if (compression === undefined) yield* all;
   else if (compression === 'gzip') yield* inProcess(all, compression, createGunzip());
-  else if (compression === 'zstd') yield* inProcess(all, compression, createZstdDecompress(zstdLimits));
+  else if (compression === 'zstd') yield* inProcess(all, compression, createZstdDecompress(zstdOptions));
   else yield* byProgram(all, compression, limits[compression]);
 }
 
@@ -62,7 +62,7 @@ async function* inProcess(
   try {
     for await (const chunk of unpacker) yield chunk;
   } catch (error) {
-    if (!/^Z(?:STD)?_/.test(systemCode(error) ?? '')) throw error;
+    if (!/^(?:Z_|ZSTD_|ERR_TRAILING_JUNK_)/.test(systemCode(error) ?? '')) throw error;
     throw new FarmError(
       'image.packed',
       `the ${compression} data is damaged: ${error instanceof Error ? error.message : ''}`,

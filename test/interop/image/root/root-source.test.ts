@@ -5,6 +5,8 @@ import { appendFileSync, createReadStream, mkdirSync, mkdtempSync, readFileSync,
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
+import { text } from 'node:stream/consumers';
+import { zstdCompressSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { readTar } from '../../../../src/image/formats/tar-reader.ts';
 import { decompressed } from '../../../../src/image/root/decompress.ts';
@@ -66,6 +68,13 @@ describe('a compressed tar', () => {
         message: expect.stringContaining(`${path} cannot be unpacked: ${packer}`),
       });
     }
+  });
+
+  it('by zstd may have several frames, but no garbage behind them', async () => {
+    const frames = [zstdCompressSync('one '), zstdCompressSync('two')];
+    const unpack = (chunks: readonly Buffer[]) => text(decompressed(ReadableStream.from(chunks)));
+    expect(await unpack(frames)).toBe('one two');
+    await expect(unpack([...frames, Buffer.from('garbage')])).rejects.toMatchObject({ code: 'image.packed' });
   });
 
   it('is rejected if it is not a tar', async () => {
