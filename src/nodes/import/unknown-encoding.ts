@@ -11,7 +11,7 @@ export interface Decoding {
   readonly encoding?: string | undefined;
   /** Returns the user's command with `--encoding`. */
   readonly commandWith?: (encoding: string) => string;
-  /** For a list whose fields are known. Without it, `censorByWords` applies. */
+  /** For a list whose fields are known. Without it, `oneLetterOf` applies. */
   readonly censor?: Censor;
 }
 
@@ -25,22 +25,19 @@ const maxShownLength = 100;
 const noLetter = /[\ufffd\x80-\x9f\p{Co}]/u;
 const secretWord = /pass|pw|secret|key|psk|token|auth|kennwort|wachtwoord|contrase|senha|has.o|heslo/i;
 
-/** A word that shows the encoding, and has neither the digits nor the signs of a password. */
-const accentedWord = /^(?=.*\P{ASCII})[a-zA-Z\P{ASCII}-]+$/u;
-
 /**
- * Leaves only the accented words of a line whose fields are unknown. Hides all of a line that names a secret, or is below
- * such a heading. An element of XML has its name in its own line.
+ * Leaves only the first accented letter of a line whose fields are unknown, since any word may be a password. Hides all
+ * of a line that names a secret, or is below such a heading. An element of XML has its name in its own line.
  */
-export function censorByWords(line: string, top: readonly string[]): string {
+export function oneLetterOf(line: string, top: readonly string[]): string {
   const context = /^\s*<\w/.test(line) ? [line] : [...top, line];
-  if (context.some((each) => secretWord.test(each))) return '';
-  return line.replace(/[^ \t,;|"'<>=]+/g, (word) => (accentedWord.test(word) ? word : '...'));
+  const letter = /\P{ASCII}/u.exec(line)?.[0];
+  return letter === undefined || context.some((each) => secretWord.test(each)) ? '' : `...${letter}...`;
 }
 
 /** Returns `import.encoding`. */
 export function unknownEncodingError(bytes: Buffer, source: string, decoding: Decoding): FarmError {
-  const { censor, commandWith = (encoding) => `--encoding ${encoding}` } = decoding;
+  const { censor = oneLetterOf, commandWith = (encoding) => `--encoding ${encoding}` } = decoding;
   const lines = byteLines(bytes);
   const foreign = lines
     .keys()
@@ -55,8 +52,7 @@ export function unknownEncodingError(bytes: Buffer, source: string, decoding: De
         const read = (line: string): string => decode(Buffer.from(line, 'latin1'), encoding);
         const line = lines[index] ?? '';
         const top = lines.slice(0, Math.min(index, topLines));
-        // Words are chosen before decoding, since an encoding of two bytes can join one with the next.
-        return { encoding, text: censor ? censor(read(line), top.map(read)) : read(censorByWords(line, top)) };
+        return { encoding, text: censor(read(line), top.map(read)) };
       })
       .filter(({ text }) => /\P{ASCII}/u.test(text));
   const shown = foreign.find((index) => readingsOf(index).length > 0);

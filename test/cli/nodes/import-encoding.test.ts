@@ -12,7 +12,7 @@ it('the message has the line, and a command that runs as it is printed', () => {
   const options = { cwd: lab.path('.'), encoding: 'utf8' } as const;
   const { status, stderr } = spawnSync(command, ['node', 'import', '--only', 'k*', '--', "-Ann's PCs.csv"], options);
   expect(status).toBe(2);
-  expect(stderr).toMatch(/ambiguous\n +line 2 is the first that is not ASCII\n.*\n +windows-1252 .* küche,\.\.\.\n/);
+  expect(stderr).toMatch(/ambiguous\n +line 2 is the first that is not ASCII\n.*\n +windows-1252 .* \.\.\.ü\.\.\.\n/);
   expect(lab.nodes()).toEqual([]);
   spawnSync('sh', ['-c', stderr.trimEnd().split('\n').at(-1) ?? ''], options);
   expect(lab.nodes()).toEqual(['kuche 01 10.0.9.1']);
@@ -27,13 +27,12 @@ it.each([
 });
 
 it.each([
-  ['pc1;02:00:00:00:00:01;B\xfcro;ADMIN;Tr0ub4dor\n', '...;...;Büro;...;...'],
-  ['name,mac,room,bmc\npc1,020000000001,B\xfcro,Tr0ub\xe44dor\n', '...,...,Büro,...'],
-  ['020000000001|Caf\xe9|Troubador\n', '...|Café|...'],
-])('only the accented words of %j are shown, since no word names its password', async (list, shown) => {
-  const refusal = lab.take(bytes(list));
-  await expect(refusal).rejects.toThrow(shown);
-  await expect(refusal).rejects.not.toThrow(/Tr.ub|ADMIN/);
+  ['pc1;02:00:00:00:00:01;B\xfcro;ADMIN;Tr0ub4dor\n', 'ü'],
+  ['name,mac,room,bmc\npc1,020000000001,hall,Troub\xe4d\xf6r\n', 'ä'],
+  ['020000000001|\xe9\xe8\xea\xeb\n', 'é'],
+])('only one letter of %j is shown, since no word names its password', async (list, letter) => {
+  await expect(lab.take(bytes(list))).rejects.toThrow(new RegExp(`windows-1252 .* \\.{3}${letter}\\.{3}\n`));
+  await expect(lab.take(bytes(list))).rejects.not.toThrow(/Tr.ub|ADMIN|è/);
 });
 
 it('an included file needs the option too', async () => {

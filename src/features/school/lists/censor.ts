@@ -1,6 +1,6 @@
 // Decides what a message may show of a line of a user list: only the fields that are known to be no password.
 import { FarmError } from '../../../base/errors.ts';
-import { censorByWords } from '../../../nodes/import/unknown-encoding.ts';
+import { oneLetterOf } from '../../../nodes/import/unknown-encoding.ts';
 import type { ChosenColumns } from './columns.ts';
 import type { UserListFormat } from './people.ts';
 import { readTable } from './table.ts';
@@ -36,7 +36,7 @@ function censorRow(line: string, top: readonly string[], chosen: ChosenColumns):
     return row.cells.map((cell, index) => (shown.has(index) || cell === '' ? cell : hidden)).join(separator);
   } catch (error) {
     if (!(error instanceof FarmError)) throw error;
-    // The line is a title, or its heading is not understood in this encoding. Lists hardly begin with the passwords.
-    return chosen.has('password') ? '' : censorByWords(line.replace(/([,;\t|]).*/s, `$1${hidden}`), top);
+    // The line is a title, or its heading is not understood in this encoding.
+    return chosen.has('password') ? '' : oneLetterOf(line, top);
   }
 }
