@@ -1,8 +1,9 @@
 // Collects the words that free text may have in `farm report`. The build saves them as dist/cli/report-words.json.
 //
-// They are those of src/report/words.list, and those of the messages that a report quotes, except for the names in
-// src/report/names.list. The other messages are left out, because they have people's names as examples.
-import { readFileSync } from 'node:fs';
+// They are those of src/report/words.list, and those of farm's messages, except for the names in src/report/names.list.
+// A message that no report quotes may have a person as an example. So of those, the parts about people are left out,
+// and so is each word with an initial capital.
+import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { userTexts } from './user-texts.ts';
 
@@ -15,20 +16,25 @@ const quotedFiles =
 /** The files whose single words are quoted too: the values of `reason` and `cause`. */
 const filesWithCodes = /^src\/(protocols\/dhcp\/exchange|nodes\/machines\/stuck\/problems)\.ts/;
 
-/** Returns the messages that a report may quote. */
-function quotedMessages(): readonly string[] {
-  return userTexts(isQuoted)
+/** The parts whose texts are about people, or parse their lists. */
+const aboutPeople = /^src\/(cli\/users|config\/users|features\/school|nodes\/import|report|users|web)\/|\/browser\//;
+
+function farmMessages(): readonly string[] {
+  const quoted = new Set(globSync('src/**/*.ts', { cwd: top }).filter(isQuoted));
+  return userTexts((path) => quoted.has(path) || (path.endsWith('.ts') && !aboutPeople.test(path)))
     .filter(({ place, text }) => text.includes(' ') || filesWithCodes.test(place))
-    .map(({ text }) => text);
+    .map(({ place, text }) =>
+      quoted.has(place.replace(/:\d+$/, '')) ? text : text.replace(/\p{L}*\p{Lu}\p{Ll}\p{L}*/gu, ' '),
+    );
 }
 
 function isQuoted(path: string): boolean {
-  if (!path.endsWith('.ts') || /^src\/(cli|web)\//.test(path)) return false;
+  if (/^src\/(cli|web)\//.test(path)) return false;
   return quotedFiles.test(path) || readFileSync(join(top, path), 'utf8').includes("/finding.ts';");
 }
 
 /** Returns lowercase words and pairs of words, sorted. */
-export function reportWords(messages: readonly string[] = quotedMessages()): readonly string[] {
+export function reportWords(messages: readonly string[] = farmMessages()): readonly string[] {
   const own = new Set(
     messages.flatMap((text) => text.toLowerCase().match(/(?<![\p{L}\d])[a-z]{2,}(?![\p{L}\d])/gu) ?? []),
   );
