@@ -7,7 +7,7 @@ import { replaceFile } from '../base/files/replace-file.ts';
 import { stateDirectory } from './directory.ts';
 
 /** The format that this version writes. */
-export const currentFormat = 3;
+export const currentFormat = 4;
 
 export function formatFile(directory: string): string {
   return join(stateDirectory(directory), 'format');

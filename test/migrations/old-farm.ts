@@ -1,7 +1,7 @@
 // Makes a farm of format 0 that has something to convert for each step.
-import { chmodSync, mkdtempSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, mkdtempSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { type Log, silentLog } from '../../src/base/log.ts';
 import { privateDirectory } from '../../src/config/directory.ts';
 import { Images } from '../../src/image-store/images.ts';
@@ -34,6 +34,12 @@ export async function makeOldFarm(): Promise<{ readonly directory: string; reado
   writeFileSync(packed, 'packed');
   chmodSync(packed, 0o644);
   writeFileSync(join(directory, 'state/year-undo.json'), JSON.stringify(yearRecord));
+  for (const folder of ['bea/sums', 'ann/Handouts/bea/sums']) {
+    const sheet = join(directory, 'shared/home', folder, 'sheet');
+    mkdirSync(dirname(sheet), { recursive: true });
+    writeFileSync(sheet, '1 + 1');
+    utimesSync(sheet, 1000, 1000);
+  }
   for (const name of ['n1', 'gone']) {
     const node = new TestNode(privateDirectory(directory, name));
     await node.boot(new Images(directory, []).base(version));

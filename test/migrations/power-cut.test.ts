@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { currentFormat } from '../../src/config/format.ts';
+import { pathDigest } from '../../src/features/school/handouts/receipts.ts';
 import { type Fault, RecordedDisk } from '../support/recorded-disk.ts';
 import { makeOldFarm, start } from './old-farm.ts';
 
@@ -11,6 +12,9 @@ const top = mkdtempSync(join(tmpdir(), 'farm-cut-'));
 const recorded = join(top, 'recorded');
 const cut = join(top, 'cut');
 const journals = ['n1', 'gone'].map((node) => `state/private/${node}/journal`);
+const receipts = `state/handouts/${process.getuid?.()}/${pathDigest(['sums'])}.json`;
+/** The files whose times get into the converted records. A cut does not keep times. */
+const dated = ['state/year-undo.json', 'shared/home/ann/Handouts/bea/sums/sheet'];
 let disk: RecordedDisk;
 let old: string;
 /** The files of the old farm that the conversion changes. */
@@ -24,7 +28,7 @@ function copyOldFarm(to: string): void {
 }
 
 function contentsOf(farm: string) {
-  const made = ['state/format', 'state/trust', 'state/accounts/imports/0.done.json'];
+  const made = ['state/format', 'state/trust', 'state/accounts/imports/0.done.json', receipts];
   const about = (path: string) =>
     existsSync(path) && `${statSync(path).mode.toString(8)} ${readFileSync(path, 'utf8')}`;
   const names = [...changed, ...made, ...journals.map((path) => `${path}.format-1`)];
@@ -55,6 +59,7 @@ it('the conversion changes each of those files, and keeps the journals', () => {
   const before = contentsOf(old);
   for (const name of changed) expect(converted[name], name).not.toBe(before[name]);
   for (const name of journals) expect(converted[`${name}.format-1`]).toBe(before[name]);
+  expect(converted[receipts]).toContain(`"source":"${pathDigest(['sums'])}"`);
   expect(converted['state/format']).toContain(` ${currentFormat}\n`);
 });
 
@@ -75,7 +80,7 @@ it.each([
       copyOldFarm(cut);
       for (const name of oldFiles) rmSync(join(cut, name));
       disk.cut(step, cut, () => share);
-      if (existsSync(join(cut, 'state/year-undo.json'))) utimesSync(join(cut, 'state/year-undo.json'), 1000, 1000);
+      for (const name of dated.filter((each) => existsSync(join(cut, each)))) utimesSync(join(cut, name), 1000, 1000);
       start(cut);
       expect(contentsOf(cut), `cut before ${JSON.stringify(disk.steps[step])}`).toEqual(converted);
     }

@@ -8,13 +8,12 @@ import type { Components } from '../../../vfs/disk/search.ts';
 import type { PupilReport, Report } from '../page/schemas.ts';
 import { type Copied, copyEntries, makePath } from './copy-folder.ts';
 import { HomeWriter, withStaging } from './home-writer.ts';
-import type { Lesson } from './lesson.ts';
 import { describePlan, type HandoutPlan, type HandoutRequest, planHandout } from './plan-handout.ts';
 import type { QuotaCharges } from './quota-charges.ts';
 import { pathDigest, type Receipt } from './receipts.ts';
 import { failedReport, omissionTexts, pathTexts } from './report.ts';
 import { below, type Entry, reasonOf, SourceFolder, totalBytes } from './source-folder.ts';
-import { compareCopy, type HandoutFile } from './versions.ts';
+import { type HandoutFile, hasSameCopy } from './versions.ts';
 
 export interface TransferOptions extends HandoutRequest {
   /** Receives what was added to each user's files, even if the transfer fails. */
@@ -24,20 +23,17 @@ export interface TransferOptions extends HandoutRequest {
 interface Delivery extends TransferOptions, HandoutPlan {
   readonly pupil: UserAccount;
   readonly quotaRoom: number;
-  /** The versions that the pupil has got earlier. */
-  readonly given: Receipt['versions'];
 }
 
 /** Throws as `planHandout`. A pupil's failure is in the report. */
 export async function handOut(options: TransferOptions): Promise<Report> {
   const { lesson } = options;
   const plan = planHandout(options);
-  const givenTo = earlierVersions(lesson, plan);
   const pupils: PupilReport[] = [];
   for (const pupil of lesson.pupils) {
     try {
       const quotaRoom = await lesson.quotaRoom(pupil);
-      pupils.push(await deliver({ ...options, ...plan, pupil, quotaRoom, given: givenTo(pupil) }));
+      pupils.push(await deliver({ ...options, ...plan, pupil, quotaRoom }));
     } catch (error) {
       pupils.push(failedReport(pupil.name, reasonOf(error)));
     }
@@ -45,28 +41,13 @@ export async function handOut(options: TransferOptions): Promise<Report> {
   return { ...describePlan(plan), pupils };
 }
 
-/**
- * Pupils may have files for which there is no receipt. Then one pupil's untouched copy shows that the class got a file,
- * and the newer files of the others count as their work on it.
- */
-function earlierVersions(
-  lesson: Lesson,
-  { name, target, files }: HandoutPlan,
-): (pupil: UserAccount) => Receipt['versions'] {
-  const receipts = lesson.receipts.read(name);
-  const unrecorded = lesson.pupils.filter(({ uid }) => receipts[uid] === undefined);
-  const known = files.filter((file) => unrecorded.some((pupil) => compareCopy(lesson, pupil, target, file) === 'same'));
-  return (pupil) =>
-    receipts[pupil.uid]?.versions ??
-    versionsOf(known.filter((file) => compareCopy(lesson, pupil, target, file) !== 'other'));
-}
-
 async function deliver(delivery: Delivery): Promise<PupilReport> {
-  const { lesson, pupil, path, name, entries, target, given } = delivery;
+  const { lesson, pupil, path, name, entries, target } = delivery;
   const missing = lesson.inHome(pupil, (home) =>
     entries.filter((entry) => isMissing(home, [...target, ...entry.path])),
   );
   const earlier = lesson.receipts.read(name)[pupil.uid];
+  const given = earlier?.versions ?? {};
   const refusal = lesson.inHome(pupil, (home) => refusalOf(home, missing, delivery));
   if (refusal !== undefined) {
     if (earlier !== undefined && missing.length > 0)
@@ -78,7 +59,7 @@ async function deliver(delivery: Delivery): Promise<PupilReport> {
   // This receipt remains if the command is killed.
   if (missing.length > 0) await lesson.receipts.write(name, pupil, receipt);
   const copied = lesson.inHome(pupil, (home) => copyMissing(home, missing, delivery));
-  const { received, kept, different } = checkFiles(copied, delivery);
+  const { received, kept, different } = checkFiles(copied, given, delivery);
   const hasAll = different.length === 0 && copied.leftOut.length === 0;
   const isReached = hasAll || copied.files.length > 0;
   if (isReached || earlier !== undefined)
@@ -133,13 +114,13 @@ function copyMissing(home: number, missing: readonly Entry[], delivery: Delivery
 }
 
 /** A kept file is `different` unless it is the teacher's version, or the pupil got that version and has worked on it. */
-function checkFiles(copied: Copied, { lesson, pupil, target, files, given }: Delivery) {
+function checkFiles(copied: Copied, given: Receipt['versions'], { lesson, pupil, target, files }: Delivery) {
   const added = new Set(copied.files.map(pathDigest));
   const failed = new Set(copied.leftOut.map(({ path }) => pathDigest(path)));
   const present = files.filter(({ key }) => !failed.has(key));
   const kept = present.filter(({ key }) => !added.has(key));
   const different = new Set(
-    kept.filter((file) => given[file.key] !== file.version && compareCopy(lesson, pupil, target, file) !== 'same'),
+    kept.filter((file) => given[file.key] !== file.version && !hasSameCopy(lesson, pupil, target, file)),
   );
   return { received: present.filter((file) => !different.has(file)), kept, different: [...different] };
 }

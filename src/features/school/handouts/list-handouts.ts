@@ -34,7 +34,7 @@ export function listHandouts(lesson: Lesson, wanted: string): Handouts {
   return { ...folders, handedOut, moreHandedOut: byName.size > maxListed };
 }
 
-/** A handout without receipts is as old as its oldest copy. */
+/** A folder without receipts, such as one that a pupil has made, is as old as its oldest copy. */
 function describeHandout(lesson: Lesson, name: string, copies: readonly Copy[]): Handout {
   const byUid = lesson.receipts.read(name);
   const receipts = copies.flatMap(({ uid }) => byUid[uid] ?? []);

@@ -16,7 +16,6 @@ export interface HandoutFile {
   /** The digest of the content. */
   readonly version: string;
   readonly size: number;
-  readonly modifiedMs: number;
   readonly isOwnerOnly: boolean;
 }
 
@@ -31,28 +30,21 @@ export function describeFile(folder: SourceFolder, path: Components): HandoutFil
       key: pathDigest(path),
       version: versionOf(fd, size),
       size,
-      modifiedMs: Number(stat.mtimeMs),
       isOwnerOnly: (stat.mode & 0o44n) === 0n,
     };
   });
 }
 
-/** `newer` is a different file that was written after the teacher's. `other` includes links, folders and nothing. */
-export function compareCopy(
-  lesson: Lesson,
-  pupil: UserAccount,
-  target: Components,
-  file: HandoutFile,
-): 'same' | 'newer' | 'other' {
+export function hasSameCopy(lesson: Lesson, pupil: UserAccount, target: Components, file: HandoutFile): boolean {
   try {
     return lesson.inHome(pupil, (home) =>
-      new SourceFolder(home, target, pupil.uid).read(file.path, (fd, { size, mtimeMs }) => {
-        if (Number(size) === file.size && versionOf(fd, file.size) === file.version) return 'same';
-        return mtimeMs > file.modifiedMs ? 'newer' : 'other';
-      }),
+      new SourceFolder(home, target, pupil.uid).read(
+        file.path,
+        (fd, { size }) => Number(size) === file.size && versionOf(fd, file.size) === file.version,
+      ),
     );
   } catch (error) {
-    if (error instanceof FarmError || hasCode(error, ['ENOENT', 'ENOTDIR'])) return 'other';
+    if (error instanceof FarmError || hasCode(error, ['ENOENT', 'ENOTDIR'])) return false;
     throw error;
   }
 }

@@ -22,6 +22,7 @@ import { removeTree } from '../../../../src/base/files/remove-tree.ts';
 import { makeKey } from '../../../../src/config/edit/key-file.ts';
 import { arrangeFolders } from '../../../../src/features/school/folders.ts';
 import { handoutsSchema, reportSchema } from '../../../../src/features/school/page/schemas.ts';
+import { recordHandouts } from '../../../../src/migrations/4-handout-receipts.ts';
 import { fillAwkwardly } from '../../../support/awkward-home.ts';
 import { command } from '../../../support/farm-under-test.ts';
 import { makeImage } from '../../../support/made-image.ts';
@@ -149,10 +150,14 @@ it('two folders of the same name both arrive, and are listed and collected apart
   expect(text('bhart/Collected/class-7a/Physics-task/nia/sheet')).toBe('stone\n');
 });
 
-it.each(['with', 'without'])(
-  '%s receipts, a sheet that a pupil filled in is fine, but a corrected one fails',
+it.each(['recorded', 'inferred'])(
+  'with %s receipts, a sheet that a pupil filled in is fine, but a corrected one fails',
   async (how) => {
-    const forget = () => how === 'without' && rmSync(join(directory, 'state/handouts'), { recursive: true });
+    const forget = (): void => {
+      if (how === 'recorded') return;
+      rmSync(join(directory, 'state/handouts'), { recursive: true });
+      recordHandouts(directory);
+    };
     await transfer('hand-out');
     as('nia', `echo answer >${handout}/sheet`);
     forget();
@@ -169,6 +174,17 @@ it.each(['with', 'without'])(
     expect(text(`nia/${handout}/sheet`)).toBe('answer\n');
   },
 );
+
+it('inferred receipts name the folder that the class has got, whatever else the homes have', async () => {
+  as('bhart', 'mkdir -p Art/task Maths; echo other >Art/task/sheet; mv task Maths');
+  await farm('hand-out', 'bhart', '7a', 'Maths/task');
+  as('nia', `rm ${handout}/sheet; mkfifo ${handout}/sheet; ln -s / Handouts/root; mkdir -p Handouts/nobody/task`);
+  rmSync(join(directory, 'state/handouts'), { recursive: true });
+  recordHandouts(directory);
+  const plan = async (folder: string) => (await farm('hand-out', 'bhart', '7a', folder, '--dry-run')).stdout;
+  expect(await plan('Maths/task')).toContain(`go to ${handout}\n`);
+  expect(await plan('Art/task')).toContain('go to Handouts/bhart/Art-task\n');
+});
 
 it("a teacher's hidden files go out only on request, and a pupil's are collected", async () => {
   as('bhart', 'cd task; mkdir .git; touch .git/HEAD sheet~ "#sheet#" data/.key.swp; chmod 600 sheet');
