@@ -1,7 +1,10 @@
 // Hooks for the commands that need converted data, and may run before the first start of a new server.
+import { join } from 'node:path';
 import type { Command } from 'commander';
 import { systemClock } from '../base/clock.ts';
 import type { Log } from '../base/log.ts';
+import { stateDirectory } from '../config/directory.ts';
+import { underLock } from '../config/edit/config-lock.ts';
 import { convertTrees, oldTrees } from '../migrations/trees/convert-tree.ts';
 import type { BuiltIn } from '../migrations/trees/tree-bases.ts';
 import { lockServer } from '../roots/server-lock.ts';
@@ -17,6 +20,12 @@ export function builtIn(): BuiltIn {
 export async function convertTreesFirst(command: Command): Promise<void> {
   const directory = farmDirectory(command);
   if (oldTrees(directory).length === 0) return;
+  // Another command that has the server's lock for this purpose must not pass for a server.
+  const turn = join(stateDirectory(directory), 'conversion.lock');
+  await underLock(turn, () => convertUnlessServed(directory), 'converting the private trees');
+}
+
+async function convertUnlessServed(directory: string): Promise<void> {
   const lock = await lockServer(directory, 'private trees are being converted', systemClock);
   if (lock === undefined) return;
   try {

@@ -41,12 +41,12 @@ export interface LockAttempt extends Disposable {
 /** Runs `change` under the lock `path`, waiting asynchronously. Throws `config.locked` after `lockTimeoutMs`. */
 export async function underLock<Result>(
   path: string,
-  change: () => Result,
+  change: () => Result | Promise<Result>,
   work = 'changing farm.yaml',
 ): Promise<Result> {
   for (let waited = 0; ; waited += retryIntervalMs) {
     using lock = takeLock(path);
-    if (lock.holder === undefined) return change();
+    if (lock.holder === undefined) return await change();
     if (waited >= lockTimeoutMs)
       throw new FarmError('config.locked', `${lock.holder.name} is ${work}`, lock.holder.hint);
     await delay(retryIntervalMs);
