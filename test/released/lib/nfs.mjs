@@ -1,9 +1,10 @@
 // A small client of NFSv3, MOUNT and NLM over TCP (RFC 1813, XNFS C702). It shares no code with farm, and calls from
-// ports below 1024 as nodes do. Run as a program, it reads { server, from, ask: [...] } as JSON from stdin, and prints
-// the answers as JSON.
+// ports below 1024 as nodes do. Run as a program, it takes each line of stdin as { server, from, ask: [...] }, makes
+// those calls on a new connection, and prints a line with { answers } or { error }.
 import { createHash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
+import { createInterface } from 'node:readline';
 
 class Writer {
   parts = [];
@@ -533,11 +534,17 @@ export async function run({ server, from, ask }) {
   return answers;
 }
 
-if (process.argv[1]?.endsWith('nfs.mjs')) {
-  try {
-    process.stdout.write(JSON.stringify(await run(JSON.parse(readFileSync(0, 'utf8')))));
-  } catch (error) {
-    process.stderr.write(`${error.message}\n`);
-    process.exitCode = 1;
+if (import.meta.main) {
+  const reply = (value) => writeFileSync(1, `${JSON.stringify(value)}\n`);
+  // Ending closes whatever connection the failed question has left open.
+  const fail = ({ message }) => {
+    reply({ error: message });
+    process.exit(1);
+  };
+  process.on('uncaughtException', fail);
+  for await (const line of createInterface({ input: process.stdin })) {
+    const late = setTimeout(fail, 60_000, new Error('no answer within 60 s'));
+    reply({ answers: await run(JSON.parse(line)) });
+    clearTimeout(late);
   }
 }

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { LineProgram } from './line-program.mjs';
 import { tookUpgradeStep } from './upgrade-step.mjs';
 
 /** The network cards in the fixture's farm.yaml, with the server's addresses. */
@@ -79,17 +80,19 @@ export function on(name, program, ...args) {
 
 const nfsProgram = fileURLToPath(new URL('nfs.mjs', import.meta.url));
 
+/** The running nfs.mjs of each machine, since its start costs more than most of its questions. */
+const nfsClients = new Map();
+
 /** Makes NFS calls from a machine; nfs.mjs has the deeds that `ask` may list. */
 export function nfs(name, ask, from = machines[name].address, to = server) {
-  const { stdout, stderr, status } = spawnSync('ip', ['netns', 'exec', name, process.execPath, nfsProgram], {
-    input: JSON.stringify({ server: to, from, ask }),
-    encoding: 'utf8',
-    env,
-    timeout: 60_000,
-    maxBuffer: 2 ** 28,
-  });
-  if (status !== 0) throw new Error(`NFS of ${name}: ${stderr.trim()}`);
-  return JSON.parse(stdout);
+  // `ip netns exec` would keep a copy of the mounts, and so the fixtures' disks in use.
+  const start = () => new LineProgram('nsenter', [`--net=/run/netns/${name}`, process.execPath, nfsProgram], env);
+  const client = nfsClients.getOrInsertComputed(name, start);
+  const { answers, error } = client.ask({ server: to, from, ask });
+  if (error === undefined) return answers;
+  client.close();
+  nfsClients.delete(name);
+  throw new Error(`NFS of ${name}: ${error}`);
 }
 
 /** Runs udhcpc once; returns the address that the machine was given, or undefined. */

@@ -1,19 +1,22 @@
 // Lists every command of farm with its arguments, choices and options, from the text of --help.
-import { spawn } from 'node:child_process';
+// Run as a program, it prints that list as JSON:  node commands.mjs CHECKOUT
+import { createRequire } from 'node:module';
 import { join } from 'node:path';
 
-const env = { PATH: process.env.PATH, HOME: '/root', COLUMNS: '200' };
-
-function help(checkout, words) {
-  return new Promise((resolve) => {
-    const child = spawn(process.execPath, [join(checkout, 'bin/farm'), ...words, '--help'], {
-      env,
-      stdio: ['ignore', 'pipe', 'inherit'],
-    });
-    let text = '';
-    child.stdout.setEncoding('utf8').on('data', (more) => (text += more));
-    child.on('close', (status) => resolve(status === 0 ? text : ''));
-  });
+/** Runs the built command in this process, since a process for each text would take a minute. */
+async function help(checkout, words) {
+  const { command } = createRequire(import.meta.url)(join(checkout, 'dist/farm/programs.cjs'));
+  const { write } = process.stdout;
+  let text = '';
+  process.stdout.write = (more) => {
+    text += more;
+    return true;
+  };
+  process.argv = [process.execPath, join(checkout, 'bin/farm'), ...words, '--help'];
+  await command();
+  process.stdout.write = write;
+  process.stdout.removeAllListeners('error');
+  return process.exitCode === 0 ? text : '';
 }
 
 /** Reads one part of a help text, such as `Options:`. Returns each term with its description in one line. */
@@ -29,7 +32,7 @@ function terms(text, heading) {
 }
 
 /** Returns the words of each command, by its name. The name of a value is free, and so is making a value optional. */
-export async function commandsOf(checkout, words = []) {
+async function commandsOf(checkout, words = []) {
   const text = await help(checkout, words);
   const name = ['farm', ...words].join(' ');
   // An unknown command gets the help of the one above it.
@@ -51,3 +54,6 @@ export async function commandsOf(checkout, words = []) {
     Object.assign(all, await commandsOf(checkout, [...words, term.split(/[ |]/)[0]]));
   return all;
 }
+
+console.log(JSON.stringify(await commandsOf(process.argv[2])));
+process.exitCode = 0;

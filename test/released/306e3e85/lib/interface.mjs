@@ -9,7 +9,6 @@ import { ask, asRom, parsed, read, report, request, run, startSshd, until } from
 import { enterSite, put, sh, site } from '../../c195cb62/lib/site.mjs';
 import { apiLines, keyLines, schemaLines } from '../../lib/json-lines.mjs';
 import { askAddress, env, Farm, nfs, on, server } from '../../lib/world.mjs';
-import { commandsOf } from './commands.mjs';
 import { currentVersion } from './nodes.mjs';
 
 const [checkout, top, part] = process.argv.slice(2);
@@ -38,7 +37,8 @@ function keepKeys(asked, value) {
 // --- What the program has without a server.
 
 async function lookAtNames() {
-  Object.assign(said, await commandsOf(checkout));
+  const commands = fileURLToPath(new URL('commands.mjs', import.meta.url));
+  Object.assign(said, JSON.parse(execFileSync(process.execPath, [commands, checkout], { env, encoding: 'utf8' })));
   for (const name of ['farm', 'recipe']) {
     const schema = JSON.parse(textOf(checkout, `dist/schemas/${name}.json`));
     said[`keys of ${name}`] = unique(schemaLines(schema, schema, ''));

@@ -7,10 +7,6 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import manifest from '../../../../package.json' with { type: 'json' };
-import { nonceHeader, signatureHeader, signReport } from '../../../../src/cluster/messages/server/signature.ts';
-import { agentProtocol } from '../../../../src/cluster/protocol.ts';
-import { readKey } from '../../../../src/config/edit/key-file.ts';
-import { nodesKey } from '../../../../src/overlays/values.ts';
 import { tookUpgradeStep } from '../../lib/upgrade-step.mjs';
 import { env, machines, makeWorld, nfs, server } from '../../lib/world.mjs';
 
@@ -88,6 +84,13 @@ export async function request(
 
 /** Sends a signed report as today's agent does, since the checks need a running node. */
 export async function report(farm, name, more = {}) {
+  // Node.js takes long to strip types, so only the parts that report load these.
+  const { nonceHeader, signatureHeader, signReport } = await import(
+    '../../../../src/cluster/messages/server/signature.ts'
+  );
+  const { agentProtocol } = await import('../../../../src/cluster/protocol.ts');
+  const { readKey } = await import('../../../../src/config/edit/key-file.ts');
+  const { nodesKey } = await import('../../../../src/overlays/values.ts');
   const id = ['n1', 'n2', 'kiosk'].indexOf(name) + 1;
   const flags = { stay: false, lstay: false, block: false, quiet: false, nomfs: false, expel: false };
   const measures = {
