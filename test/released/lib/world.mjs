@@ -148,7 +148,8 @@ export class Farm {
     return out;
   }
 
-  async serve(seconds = 30) {
+  async serve() {
+    const seconds = 180;
     const child = spawn(process.execPath, [this.command, '-C', this.directory, 'serve', '--log-format', 'json'], {
       env,
       stdio: ['ignore', 'pipe', 'pipe'],

@@ -260,7 +260,7 @@ async function lookAtCalls() {
   for (const [index, [template]] of values.entries()) put(`${overlay}/${index}$$HOST=n1$$.hbs`, template);
   put(`${overlay}/wrong.hbs`, '{{no.such.value}}');
   appendFileSync(`${farm.directory}/state/observed`, 'a damaged line\n');
-  await farm.serve(180);
+  await farm.serve();
   judgeTemplates(values);
   rmSync(overlay, { recursive: true });
 

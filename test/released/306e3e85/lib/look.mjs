@@ -39,7 +39,7 @@ async function command(words, { pick = (value) => value, note = '', of = farm } 
 }
 
 async function served(...looks) {
-  await farm.serve(180);
+  await farm.serve();
   for (const look of looks) await look();
   const errors = farm.events.filter(({ level, event }) => level === 'error' && event !== 'trial.fell-back');
   said['errors in the log'] = JSON.stringify(errors);

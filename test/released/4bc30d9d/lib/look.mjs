@@ -48,7 +48,7 @@ function lookAtFiles(node, note, pattern = /\/opt\/|discarded.*\/users/) {
 }
 
 async function served(...looks) {
-  await farm.serve(180);
+  await farm.serve();
   for (const look of looks) await look();
   // No unit of nfsd is installed here.
   const errors = farm.events.filter(({ level, event }) => level === 'error' && event !== 'nfsd.failed');

@@ -28,7 +28,7 @@ async function command(words, { input, pick = (value) => value, note = '' } = {}
 const keysOnly = (value) => [...new Set(keyLines(value, '').map((line) => line.trim()))];
 
 async function served(look) {
-  await farm.serve(180);
+  await farm.serve();
   await look();
   said['errors in the log'] = JSON.stringify(farm.events.filter(({ level }) => level === 'error'));
   await farm.stop();

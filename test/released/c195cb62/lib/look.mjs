@@ -33,7 +33,7 @@ async function command(words, { input, pick = (value) => value, note = '' } = {}
 }
 
 async function served(...looks) {
-  await farm.serve(180);
+  await farm.serve();
   for (const look of looks) await look();
   said['errors in the log'] = JSON.stringify(farm.events.filter(({ level }) => level === 'error'));
   await farm.stop();
