@@ -182,15 +182,15 @@ describeInLongForm('a node that is reset', () => {
   });
 
   it("reads the pack's files without the server, unless it has its own", async () => {
-    const library = '/usr/lib/x86_64-linux-gnu/libnode.so.*';
+    const library = '/usr/lib/x86_64-linux-gnu/libcrypto.so.3';
     const received = 'cat /sys/class/net/e*/statistics/rx_bytes';
     const [before, digest, after] = (
       await onConsole(lab, 'n1', `${received}; cat ${library} | cksum; ${received}`)
     ).split('\n');
     const root = join(directory, 'images/debian-13/current/root');
     expect(digest).toBe(execFileSync('sh', ['-c', `cat .${library} | cksum`], { cwd: root, encoding: 'utf8' }).trim());
-    // A boot uses two thirds of its 55 MB.
-    expect(Number(after) - Number(before)).toBeLessThan(8e6);
+    // A boot uses a third of its 6 MB.
+    expect(Number(after) - Number(before)).toBeLessThan(2e6);
     expect(await onConsole(lab, 'n1', `head -c 4 ${packed}; cat ${tagged}`)).toBe('XYLFtagged');
     expect(readFileSync(lab.consoleLog('n1'), 'utf8')).toContain("in the cache, 2 others are the node's own");
   });

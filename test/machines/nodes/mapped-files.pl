@@ -24,7 +24,7 @@ sub sum_of_pages {
 
 $| = 1;
 select(undef, undef, undef, 0.2) until -e '/run/enough';
-my ($library) = glob('/usr/lib/x86_64-linux-gnu/libnode.so.*');
-my ($code, $data) = (mapped($library, 16 << 20, MAP_PRIVATE), mapped($ARGV[0], 1 << 20, MAP_SHARED));
+my $program = '/usr/lib/farm/runtime/bin/node';
+my ($code, $data) = (mapped($program, 16 << 20, MAP_PRIVATE), mapped($ARGV[0], 1 << 20, MAP_SHARED));
 print sum_of_pages($code, 16 << 20), ' ', sum_of_pages($data, 1 << 20), "\n";
 select(undef, undef, undef, 0.2) while byte_at($data) == ord 'y';
