@@ -60,6 +60,7 @@ export function makeBatchFarm(name: string, { packages = [], boots = true, setti
   if (!boots) {
     recipe.set('kernel', 'linux-image-cloud-amd64');
     recipe.set('modules', ['nfs']);
+    recipe.set('nic_firmware', false);
   }
   writeFileSync(join(directory, 'debian-13.yaml'), String(recipe));
   buildImageOnce(join(batchImages, 'debian-13'), () => runImageBuild(directory, join(directory, 'debian-13.yaml')));
