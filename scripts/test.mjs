@@ -134,11 +134,8 @@ const released = [
   name: `test/released/${name}`,
   words: [`test/released/${name}`, '.'],
 }));
-if (wanted.includes('released')) await runInParallel('released', released);
-if (wanted.includes('bench')) await runInParallel('bench', smokes);
-exitIfFailed();
-// The interop tests mostly wait for their clients' timers, which leaves CPU time to build the image.
-await Promise.all([wanted.includes('interop') && vitest('interop'), wanted.includes('boot') && buildImage()]);
+// These suites often wait for a server or for a client's timers, which leaves CPU time to build the image.
+await Promise.all([testServers(), wanted.includes('boot') && buildImage()]);
 exitIfFailed();
 if (wanted.includes('boot')) {
   // The tests of a file share a lab, so after one failure the others would only wait for their timeouts.
@@ -199,6 +196,13 @@ function remarksOn(/** @type {string} */ part) {
 /** Ends the run after a failure. Call it only while no program is running. */
 function exitIfFailed() {
   if (failed.length > 0) process.exit(1);
+}
+
+/** Runs the suites that start servers, but no emulated machine. */
+async function testServers() {
+  if (wanted.includes('released')) await runInParallel('released', released);
+  if (wanted.includes('bench')) await runInParallel('bench', smokes);
+  if (wanted.includes('interop') && failed.length === 0) await vitest('interop');
 }
 
 /** Builds the image that the boot tests share, unless it exists. */
