@@ -1,6 +1,6 @@
 // Tests where the command keeps its compiled code. Whoever can write there can run code as the user.
 import { execFileSync } from 'node:child_process';
-import { globSync, mkdirSync, mkdtempDisposableSync, statSync } from 'node:fs';
+import { chmodSync, chownSync, globSync, mkdirSync, mkdtempDisposableSync, readdirSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -35,4 +35,19 @@ it('starts where it cannot make the cache', () => {
   using top = mkdtempDisposableSync(join(tmpdir(), 'farm-cache-'));
   expect(startTwice(top.path, 0, 'ro').match(/^\d+\.\d+\.\d+$/gm)).toHaveLength(2);
   expect(cachesIn(top.path)).toEqual([]);
+});
+
+it.each([
+  { who: 'a service with capabilities', home: '.', owner: 0, options: ['--keep-caps'] },
+  { who: 'a user without a home', home: 'missing', owner: 0, options: [] },
+  { who: "a user whose HOME is somebody else's, as /tmp is", home: '.', owner: 2001, options: [] },
+])('$who gets no cache', ({ home, owner, options }) => {
+  using top = mkdtempDisposableSync(join(tmpdir(), 'farm-cache-'));
+  chmodSync(top.path, 0o777);
+  // In the namespace, uid 1000 owns what root owns here.
+  chownSync(top.path, owner, 0);
+  const env = { PATH: process.env['PATH'], HOME: join(top.path, home) };
+  const args = ['--map-user=1000', ...options, process.execPath, command, '--version'];
+  expect(execFileSync('unshare', args, { env, encoding: 'utf8' })).toMatch(/^\d+\.\d+\.\d+$/m);
+  expect(readdirSync(top.path)).toEqual([]);
 });
