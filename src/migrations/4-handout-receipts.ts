@@ -17,11 +17,13 @@ import type { Components } from '../vfs/disk/search.ts';
 const maxEntries = 100_000;
 /** The largest file that is compared. A larger one gets no receipt, and is reported if a pupil has changed it. */
 const maxFileBytes = 100 * 2 ** 20;
+/** The most that is read in one home. Sparse files cost a pupil nothing, and could keep the server from starting. */
+const maxHomeBytes = 2 ** 30;
 
 /** These errors mean that a user has moved or closed something. */
 const unreachable = ['ENOENT', 'ENOTDIR', 'ELOOP', 'EACCES'];
 
-export function recordHandouts(farm: string): void {
+export function recordHandouts(farm: string, homeBytes = maxHomeBytes): void {
   unlessError(unreachable, () =>
     inSharedPath(farm, '/home', (top) => {
       const handouts = foldersIn(top, []).flatMap((pupil) =>
@@ -29,18 +31,26 @@ export function recordHandouts(farm: string): void {
           foldersIn(top, [pupil, 'Handouts', teacher]).map((name) => ({ pupil, teacher, name })),
         ),
       );
+      const versionAt = versionReader(top, homeBytes);
       for (const [teacher, copies] of Map.groupBy(handouts, (each) => each.teacher))
-        recordTeacher(farm, top, teacher, copies);
+        recordTeacher(farm, { top, versionAt }, teacher, copies);
     }),
   );
 }
 
+interface Homes {
+  /** The descriptor of /home. */
+  readonly top: number;
+  readonly versionAt: (path: Components) => string | undefined;
+}
+
 function recordTeacher(
   farm: string,
-  top: number,
+  homes: Homes,
   teacher: string,
   copies: readonly { readonly pupil: string; readonly name: string }[],
 ): void {
+  const { top } = homes;
   const home = lstatAt(top, teacher);
   if (home?.isDirectory() !== true) return;
   const fileOf = (name: string): string => join(stateDirectory(farm), `handouts/${home.uid}/${digest(name)}.json`);
@@ -51,7 +61,9 @@ function recordTeacher(
   const sourcesByName = Map.groupBy(folders, (path) => path.at(-1));
   for (const [name, ofName] of Map.groupBy(unrecorded, (each) => each.name)) {
     const targets = ofName.map(({ pupil }) => [pupil, 'Handouts', teacher, name]);
-    const receipts = (sourcesByName.get(name) ?? []).flatMap((source) => inferReceipts(top, teacher, source, targets));
+    const receipts = (sourcesByName.get(name) ?? []).flatMap((source) =>
+      inferReceipts(homes, teacher, source, targets),
+    );
     // Of several folders with that name, the one that explains most of a pupil's files comes last, and so counts.
     receipts.sort(([, a], [, b]) => Object.keys(a.versions).length - Object.keys(b.versions).length);
     if (receipts.length > 0) save(fileOf(name), { pupils: Object.fromEntries(receipts) });
@@ -59,16 +71,16 @@ function recordTeacher(
 }
 
 /** Returns the uid and receipt of each pupil whose folder among `targets` has come from the teacher's `source`. */
-function inferReceipts(top: number, teacher: string, source: Components, targets: readonly Components[]) {
+function inferReceipts({ top, versionAt }: Homes, teacher: string, source: Components, targets: readonly Components[]) {
   const given = walk(top, [teacher, ...source]).files.flatMap(({ path, stat }) => {
     const copies = targets.flatMap((target) => {
       const copy = statAt(top, [...target, ...path]);
       return copy?.isFile() === true ? { target, copy } : [];
     });
     const alike = copies.filter(({ copy }) => copy.size === stat.size);
-    const version = alike.length > 0 ? versionAt(top, [teacher, ...source, ...path]) : undefined;
+    const version = alike.length > 0 ? versionAt([teacher, ...source, ...path]) : undefined;
     if (version === undefined) return [];
-    const isSame = ({ target }: { target: Components }): boolean => versionAt(top, [...target, ...path]) === version;
+    const isSame = ({ target }: { target: Components }): boolean => versionAt([...target, ...path]) === version;
     if (!alike.some(isSame)) return [];
     return copies
       .filter((each) => each.copy.mtimeMs > stat.mtimeMs || isSame(each))
@@ -130,15 +142,19 @@ function statAt(top: number, path: Components): BigIntStats | undefined {
   return inFolder(top, path.slice(0, -1), (parent) => lstatAt(parent, path.at(-1) ?? ''));
 }
 
-function versionAt(top: number, path: Components): string | undefined {
-  return inFolder(top, path.slice(0, -1), (parent) =>
-    withPathFd(parent, path.at(-1) ?? '', (handle, stat) => {
-      if (!stat.isFile() || stat.size > maxFileBytes) return undefined;
-      // EAGAIN: the kernel's NFS server has delegated the file to a node.
-      const fd = unlessError(['EAGAIN'], () => reopen(handle, constants.O_RDONLY));
-      return fd === undefined ? undefined : closing(fd, () => digest(readFileSync(fd)));
-    }),
-  );
+function versionReader(top: number, homeBytes: number): Homes['versionAt'] {
+  const bytesRead = new Map<string | undefined, number>();
+  return (path) =>
+    inFolder(top, path.slice(0, -1), (parent) =>
+      withPathFd(parent, path.at(-1) ?? '', (handle, stat) => {
+        const total = (bytesRead.get(path[0]) ?? 0) + Number(stat.size);
+        if (!stat.isFile() || stat.size > maxFileBytes || total > homeBytes) return undefined;
+        bytesRead.set(path[0], total);
+        // EAGAIN: the kernel's NFS server has delegated the file to a node.
+        const fd = unlessError(['EAGAIN'], () => reopen(handle, constants.O_RDONLY));
+        return fd === undefined ? undefined : closing(fd, () => digest(readFileSync(fd)));
+      }),
+    );
 }
 
 function inFolder<Result>(top: number, path: Components, act: (fd: number) => Result): Result | undefined {
