@@ -10,7 +10,7 @@
 // choose only public boot files, and calls `move` itself once it has admitted the machine.
 
 import { type Ipv4, inNetwork, type Mac } from '../../base/addresses.ts';
-import type { Clock } from '../../base/clock.ts';
+import { type Clock, steadyOf } from '../../base/clock.ts';
 import { SharedRun } from '../../base/disk/shared-run.ts';
 import { errorMessage } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
@@ -147,10 +147,10 @@ export class AddressFollower {
 
   /** Returns the problem of a node that cannot boot because its new address cannot be written. */
   problemOf(name: string): Problem | undefined {
-    const { live, clock } = this.options;
+    const { live } = this.options;
     const node = live.published.byName.get(name);
     const refusal = this.refusals.get(name);
-    if (node === undefined || refusal?.isFailure !== true || clock.now() - refusal.at > failureShownMs)
+    if (node === undefined || refusal?.isFailure !== true || this.steadyNow() - refusal.at > failureShownMs)
       return undefined;
     // The node has since booted, with this address or its old one.
     if (hasWrittenAddress(node, refusal.address) || this.options.sessions.hasReportedSince(node, refusal.at))
@@ -169,13 +169,13 @@ export class AddressFollower {
 
   /** Returns true unless the machine with this unknown MAC address may be `owner`, whose IP address it has. */
   private isStranger(mac: Mac, owner: Node): boolean {
-    const { sessions, log, clock } = this.options;
+    const { sessions, log } = this.options;
     if (owner.mac === undefined) return false;
     const last = this.strangers.get(owner.name);
     // Linux answers ARP on all its NICs, also on those that farm.yaml does not list. A signed report shows that the
     // node itself is behind this MAC address.
     if (last?.mac === mac) return !(sessions.isRunning(owner) && sessions.hasReportedSince(owner, last.since));
-    this.strangers.set(owner.name, { mac, since: clock.now() });
+    this.strangers.set(owner.name, { mac, since: this.steadyNow() });
     const hint = `if that machine is ${owner.name}, run: farm node set ${owner.name} 'mac=[${[...macsOf(owner), mac].join(',')}]'`;
     log('warn', 'node.address-taken', { node: owner.name, address: owner.address, mac, hint });
     return true;
@@ -197,9 +197,13 @@ export class AddressFollower {
     return false;
   }
 
+  private steadyNow(): number {
+    return steadyOf(this.options.clock).now();
+  }
+
   private wasJustRefused({ name }: Node, address: Ipv4): boolean {
     const last = this.refusals.get(name);
-    return last?.address === address && Math.abs(this.options.clock.now() - last.at) < retryDelayMs;
+    return last?.address === address && this.steadyNow() - last.at < retryDelayMs;
   }
 
   private async write(): Promise<void> {
@@ -235,7 +239,7 @@ export class AddressFollower {
   }
 
   private refuse(node: string, address: Ipv4, reason: string, isFailure = false): void {
-    this.refusals.set(node, { address, reason, isFailure, at: this.options.clock.now() });
+    this.refusals.set(node, { address, reason, isFailure, at: this.steadyNow() });
     this.options.log('warn', 'node.not-readdressed', { node, address, reason });
   }
 }

@@ -49,6 +49,8 @@ export interface BootEnvironment {
   readonly neighbourMac?: (address: Ipv4, nic: string) => Mac | undefined;
   /** Returns true while packets come through the node's tunnel. */
   readonly hasLiveTunnel?: (node: string) => boolean;
+  /** Returns true if the node's last word was that it shuts down. */
+  readonly hasLeft?: (node: Node) => boolean;
 }
 
 export class BootSessions {
@@ -62,6 +64,7 @@ export class BootSessions {
   private readonly nonces = new Map<string, string>();
   private readonly signedAt = new Map<string, number>();
 
+  /** `clock` is steady. */
   constructor(live: LiveFarm, environment: BootEnvironment, clock: Clock, log: Log) {
     this.overlayKeys = new OverlayKeys(live);
     this.environment = environment;
@@ -127,14 +130,18 @@ export class BootSessions {
     return this.hasSigned(node) && (this.seesDhcpOf(node) || this.isRunning(node) || this.hasBootKey(node));
   }
 
-  /** Returns true if the node has sent a signed report within the last few intervals. */
+  /**
+   * Returns true if the node has sent a signed report within the last few intervals. A server that has just started
+   * assumes so of every node that has not shut down.
+   */
   isRunning(node: Node): boolean {
-    return (
-      this.hasSigned(node) && this.clock.now() - (this.signedAt.get(node.name) ?? this.startedAt) <= stoppedAfterMs
-    );
+    if (!this.hasSigned(node)) return false;
+    const signedAt = this.signedAt.get(node.name);
+    if (signedAt === undefined && this.environment.hasLeft?.(node) === true) return false;
+    return this.clock.now() - (signedAt ?? this.startedAt) <= stoppedAfterMs;
   }
 
-  /** Returns true if the node has sent a signed report after this time. */
+  /** Returns true if the node has sent a signed report after this time of the steady clock. */
   hasReportedSince({ name }: Node, time: number): boolean {
     return (this.signedAt.get(name) ?? -Infinity) > time;
   }

@@ -1,13 +1,17 @@
 // Persists boot stages in the journal state/observed, so that `farm status` works without a server.
+//
+// The times are those of the wall clock, since commands show them. They move with each step of that clock, so an age
+// that is computed from them, such as the length of a silence, is the time that has really passed.
 import { join } from 'node:path';
 import * as z from 'zod';
 import type { Ipv4, Mac } from '../../base/addresses.ts';
+import { systemClock, watchSteps } from '../../base/clock.ts';
 import { errorMessage, type FarmError } from '../../base/errors.ts';
 import { Journal, replayUndamaged } from '../../base/journal/journal.ts';
 import type { Log } from '../../base/log.ts';
 import { stateDirectory } from '../../config/directory.ts';
 import { checkedEntry } from './journal-entry.ts';
-import { bootStages, type Observation, observe, type SeenMachine } from './observed.ts';
+import { afterClockStep, bootStages, type Observation, observe, type SeenMachine } from './observed.ts';
 
 /** The size from which the journal is compacted: about one quiet day of a hundred nodes. */
 const compactThresholdBytes = 4 << 20;
@@ -56,9 +60,11 @@ export class BootStateStore {
   private readonly recordedAt = new Map<Mac, number>();
   private readonly journal: Journal<Entry>;
   private readonly log: Log;
+  private readonly clockStep: () => number;
 
-  constructor(farmDirectory: string, log: Log) {
+  constructor(farmDirectory: string, log: Log, clock = systemClock) {
     this.log = log;
+    this.clockStep = watchSteps(clock);
     const path = journalPath(farmDirectory);
     const damaged: FarmError[] = [];
     this.journal = Journal.open<Entry>(
@@ -72,19 +78,25 @@ export class BootStateStore {
         'and the file is rewritten when the server stops';
       log('error', 'observed.damaged', { error: damaged[0].message, lines: damaged.length, remedy: hint });
     }
+    // The clock may have been set back while no server ran.
+    const now = clock.now();
+    for (const [mac, machine] of this.machines)
+      if (machine.lastSeen > now) this.machines.set(mac, afterClockStep(machine, now - machine.lastSeen));
   }
 
   get(mac: Mac): SeenMachine | undefined {
+    this.followClock();
     return this.machines.get(mac);
   }
 
   all(): readonly SeenMachine[] {
+    this.followClock();
     return [...this.machines.values()];
   }
 
   note(observation: Observation): SeenMachine {
     const { mac, at } = observation;
-    const before = this.machines.get(mac);
+    const before = this.get(mac);
     if (before === undefined && observation.stage === 'seen') this.evictOldestUnknown();
     const machine = observe(before, observation);
     this.machines.set(mac, machine);
@@ -94,6 +106,13 @@ export class BootStateStore {
       this.record(observation);
     }
     return machine;
+  }
+
+  private followClock(): void {
+    const stepMs = this.clockStep();
+    if (stepMs === 0) return;
+    for (const [mac, machine] of this.machines) this.machines.set(mac, afterClockStep(machine, stepMs));
+    this.recordedAt.clear();
   }
 
   /** A full disk must not prevent booting: the observation then stays in memory only. */

@@ -1,7 +1,7 @@
 // Tracks each machine's boot progress from DHCP messages, file fetches, mounts and reports.
 
 import type { Ipv4, Mac } from '../../base/addresses.ts';
-import type { Clock } from '../../base/clock.ts';
+import { type Clock, steadyOf } from '../../base/clock.ts';
 import { errorMessage, WireError } from '../../base/errors.ts';
 import { readJson } from '../../base/json/read.ts';
 import type { Log } from '../../base/log.ts';
@@ -104,10 +104,11 @@ export class BootTracker {
     this.hasLiveTunnel = environment.hasLiveTunnel;
     this.clock = clock;
     this.log = log;
-    this.bootStateStore = new BootStateStore(live.directory, log);
-    this.overlayAccess = new OverlayAccess(clock);
-    this.sessions = new BootSessions(live, environment, clock, log);
-    this.modules = new BootModules(live.directory, clock, log);
+    this.bootStateStore = new BootStateStore(live.directory, log, clock);
+    this.overlayAccess = new OverlayAccess(steadyOf(clock));
+    const hasLeft = (node: Node): boolean => this.machineOf(node)?.stage === 'leaving';
+    this.sessions = new BootSessions(live, { ...environment, hasLeft }, steadyOf(clock), log);
+    this.modules = new BootModules(live.directory, steadyOf(clock), log);
     this.peers = new PeerTracker(clock);
     this.orders = new CtlQueue(clock.now());
     this.lastNics = new LastNics(this.bootStateStore.all());

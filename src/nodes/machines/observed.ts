@@ -134,6 +134,19 @@ function rank(stage: BootStage): number {
   return stage === 'failed' || stage === 'leaving' ? 0 : bootStages.indexOf(stage);
 }
 
+/** Returns the machine as a clock would have recorded it that is `stepMs` ahead. */
+export function afterClockStep(machine: SeenMachine, stepMs: number): SeenMachine {
+  const { since, bootedAt, lastSeen, reached } = machine;
+  const move = (time: number): number => Math.max(0, time + stepMs);
+  return {
+    ...machine,
+    since: move(since),
+    bootedAt: bootedAt === undefined ? undefined : move(bootedAt),
+    lastSeen: move(lastSeen),
+    reached: Object.fromEntries(Object.entries(reached).map(([stage, time]) => [stage, move(time)])),
+  };
+}
+
 /** Returns true if a node's agent has stopped reporting: three reports are missing. */
 export function isSilent(machine: SeenMachine, now: number): boolean {
   return (machine.stage === 'agent' || machine.stage === 'up') && now - machine.lastSeen > 3 * reportIntervalMs;
