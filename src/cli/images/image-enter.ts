@@ -13,7 +13,7 @@ import { findNfsLimitations } from '../../image/build/nfs-limitations.ts';
 import { translateImageError } from '../../image/failure.ts';
 import { isOutdated } from '../../image/manifest.ts';
 import { openBuildDirectory, removeBuild } from '../../image/publish.ts';
-import { currentImages, findVersion, manifestOf } from '../../image-store/stored-images.ts';
+import { currentImages, findImage, findVersion, manifestOf } from '../../image-store/stored-images.ts';
 import { moduleChoiceOf } from '../../migrations/old-manifests.ts';
 import { imageKeyFile } from '../../server/node-files.ts';
 import { currentVersion, followIds } from '../id-warnings.ts';
@@ -65,7 +65,7 @@ export function imageExec(): Command {
 async function enter(farm: string, reference: string, argv: readonly string[], options: EnterOptions): Promise<void> {
   requireRoot();
   const binds = (options.bind ?? []).map(parseBind);
-  const { image, version, directory } = findVersion(farm, reference);
+  const { image, version, directory, staged } = startingPoint(farm, reference, options);
   const imageDirectory = join(imagesDirectory(farm), image);
   const building = openBuildDirectory(imageDirectory);
   const interrupts = openInterrupts(new FarmError('image.interrupted', 'interrupted; nothing has changed'), {
@@ -117,6 +117,8 @@ async function enter(farm: string, reference: string, argv: readonly string[], o
     if (sealed.version === version) printNote(`image ${image}: nothing was changed`);
     else if (options.stage === true) printNote(stagedNote(farm, image));
     else printNote(`image ${image} ${sealed.version}, based on ${version}, is current`);
+    if (staged !== undefined && staged !== version && staged !== sealed.version)
+      printNote(`warning: ${image}/${staged} is no longer staged, and the new version lacks its changes`);
     followIds(farm, image, before);
   } catch (error) {
     throw translateImageError(error, imageDirectory);
@@ -126,6 +128,16 @@ async function enter(farm: string, reference: string, argv: readonly string[], o
     // biome-ignore lint/plugin/recursiveDeletion: it is in a build directory, whose name and lock say whose it is
     if (existsSync(building)) removeBuild(building);
   }
+}
+
+/** Changes that are staged one after the other are meant to be rolled out together, so each starts from the last. */
+function startingPoint(farm: string, reference: string, { stage }: StageOption) {
+  const named = findVersion(farm, reference);
+  const { image } = named;
+  const { staged } = findImage(farm, image);
+  if (stage !== true || staged === undefined || reference.includes('/')) return { ...named, staged };
+  printNote(`image ${image}: starting from the staged version ${staged}`);
+  return { ...findVersion(farm, `${image}/${staged}`), staged };
 }
 
 function printNote(line: string): void {
