@@ -4,7 +4,6 @@ import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { parseIpv4 } from '../../base/addresses.ts';
 import { errorMessage, FarmError } from '../../base/errors.ts';
-import { run } from '../../base/processes.ts';
 import { noFlags } from '../../cluster/entry.ts';
 import type { Link } from '../../cluster/link/link.ts';
 import { startLink } from '../../cluster/link/tls-link.ts';
@@ -15,6 +14,7 @@ import { isGivenUp } from '../jobs/node/this-node.ts';
 import { servePowerRequests } from '../jobs/server-requests.ts';
 import { startMigration } from '../jobs/start.ts';
 import { raiseAgentPriority } from '../machine/cpu-priority.ts';
+import { goDown } from '../machine/power.ts';
 import { isStopping } from '../machine/system.ts';
 import { type AlwaysOnWatcher, type MapWatcher, watchAlwaysOnFile } from '../membership/file-watchers.ts';
 import { mfsMountPoint, startMfs } from '../mfs/server.ts';
@@ -77,12 +77,7 @@ async function startPeers(
   );
   const link = await startLink({ self, map, keys, refuse, log, server: () => server, seal: trust.link });
   running.push(link);
-  servePowerRequests(
-    link,
-    (program) => run(program, []),
-    () => shared.uses('power'),
-    log,
-  );
+  servePowerRequests(link, goDown, () => shared.uses('power'), log);
   const swap = startNetworkSwap({ server, link, table, map, log });
   const kinds = await shareFiles(wiring, member, watchers.map, link, running);
   try {
