@@ -1,6 +1,7 @@
 // Parses and validates a YAML file, reporting errors with line and column.
 
 import { type Document, isMap, isNode, isPair, isScalar, isSeq, LineCounter, parseDocument } from 'yaml';
+import { FarmError } from '../errors.ts';
 import type { ValidationIssue } from '../validation-errors.ts';
 import { noBreakSpaceNote, withYamlSpacing } from './spacing.ts';
 import { AliasError, plainValue } from './value.ts';
@@ -18,8 +19,14 @@ export type YamlFile<Data> =
 const maxReportedErrors = 40;
 
 /**
+ * The most lines and list items that the parser is given, since its time and memory grow with them, and not with the
+ * bytes. That is 16 for each of 1,000 nodes and 10,000 users.
+ */
+const maxItems = 176_000;
+
+/**
  * Parses `text`; `file` is used in messages. `prepare` may modify the document before `check` validates its plain
- * value. A text that is refused is read again with plain line ends and spaces.
+ * value. A text that is refused is read again with plain line ends and spaces. Throws `file.too-large`.
  */
 export function readYaml<Data>(
   text: string,
@@ -38,6 +45,7 @@ function readExactly<Data>(
   check: (value: unknown) => Checked<Data>,
   prepare: (document: Document) => void,
 ): YamlFile<Data> {
+  refuseManyItems(text, file);
   const lines = new LineCounter();
   // The parser's duplicate key check is quadratic and takes seconds for thousands of nodes.
   const document = parseDocument(text, { uniqueKeys: false, logLevel: 'error', lineCounter: lines });
@@ -77,6 +85,21 @@ function readExactly<Data>(
     message: [...shown.map(positioned), ...rest].join('\n'),
     withoutPositions: [...shown.map(plain), ...rest].join('\n'),
   };
+}
+
+function refuseManyItems(text: string, file: string): void {
+  if (
+    text
+      .matchAll(/[\n,[{]|[-?] /g)
+      .drop(maxItems)
+      .next().done === true
+  )
+    return;
+  throw new FarmError(
+    'file.too-large',
+    `${file} has more than ${maxItems} lines and list items`,
+    'check that this is the right file, and that no program has appended to it',
+  );
 }
 
 interface LocatedIssue extends ValidationIssue {

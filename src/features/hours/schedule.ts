@@ -24,7 +24,7 @@ export interface Holiday {
 export interface Schedule {
   readonly ranges: readonly WeeklyRange[];
   readonly holidays: readonly Holiday[];
-  /** An IANA name, such as `Europe/Berlin`. */
+  /** An IANA name, such as `Europe/Berlin`, or an offset. */
   readonly timeZone: string;
 }
 
@@ -33,7 +33,7 @@ export function parseHours(line: string): readonly WeeklyRange[] | undefined {
   const [, dayList, timeList] = /^([a-z][a-z, -]*?) +(\d.*)$/i.exec(line.trim()) ?? [];
   const days = parseList(dayList, parseDays)?.flat();
   const times = parseList(timeList, parseTimes);
-  return times && days?.flatMap((day) => times.map((range) => ({ day, ...range })));
+  return times && days && [...new Set(days)].flatMap((day) => times.map((range) => ({ day, ...range })));
 }
 
 function parseList<Item>(list: string | undefined, parse: (text: string) => Item | undefined): Item[] | undefined {
