@@ -22,7 +22,7 @@ set -eux
 cd /
 test "$(farm --version)" = "$(dpkg-query -W -f '\${Version}' farm)"
 test "$(/usr/libexec/farm/node -p 'typeof Temporal')" = object
-farm init /srv/farm --name lab --interface eth1 --address 10.11.0.1/24
+farm init /srv/farm --no-sealed --name lab --interface eth1 --address 10.11.0.1/24
 farm -C /srv/farm add-node 52:54:00:12:34:56
 farm -C /srv/farm node list
 status=0; farm -C /srv/farm doctor || status=$?
