@@ -12,8 +12,14 @@ const timeoutMs = 5000;
  * the query.
  */
 export async function fetchStatus(directory: string): Promise<FarmStatus> {
-  const reply = await callServer(directory, '/status', timeoutMs);
-  if (reply !== undefined) return parseControlResponse(reply, readStatus);
+  const served = await fetchServedStatus(directory);
+  if (served !== undefined) return served;
   const [{ lastStatus }] = await Promise.all([import('../nodes/machines/last-status.ts'), loadFeatureSettings()]);
   return lastStatus(directory);
+}
+
+/** Returns undefined if no server runs. */
+export async function fetchServedStatus(directory: string): Promise<FarmStatus | undefined> {
+  const reply = await callServer(directory, '/status', timeoutMs);
+  return reply && parseControlResponse(reply, readStatus);
 }

@@ -65,9 +65,17 @@ export class Images {
 
   /** Returns the version that nodes boot; undefined if the image was never built or `current` is not a symlink. */
   current(name: string): ImageVersion | undefined {
+    return this.linked(name, 'current');
+  }
+
+  staged(name: string): ImageVersion | undefined {
+    return this.linked(name, 'staged');
+  }
+
+  private linked(name: string, link: 'current' | 'staged'): ImageVersion | undefined {
     return unlessError(
       ['ENOENT', 'ENOTDIR', 'EINVAL'],
-      () => `${name}/${readlinkSync(join(this.directory, name, 'current'))}`,
+      () => `${name}/${readlinkSync(join(this.directory, name, link))}`,
     );
   }
 

@@ -1,7 +1,7 @@
 // Opens what the server knows and remembers: the live farm, its images, and the boots, actions and leases of machines.
 
 import { join } from 'node:path';
-import type { Clock } from '../base/clock.ts';
+import { type Clock, steadyOf } from '../base/clock.ts';
 import { neighbourMac } from '../base/network/neighbours.ts';
 import type { BootPlan } from '../boot/plan.ts';
 import { stateDirectory } from '../config/directory.ts';
@@ -14,14 +14,18 @@ import { ModuleOptions } from '../image-store/module-options.ts';
 import { BootVersions, type VersionPolicy } from '../nodes/images/boot-versions.ts';
 import { callAgent } from '../nodes/jobs/agent-call.ts';
 import type { JobsOptions } from '../nodes/jobs/jobs.ts';
+import { observeNode } from '../nodes/jobs/observed-node.ts';
 import { BootActions } from '../nodes/machines/action-store.ts';
 import { AddressFollower } from '../nodes/machines/address-follower.ts';
+import { BmcWatch } from '../nodes/machines/bmc-watch.ts';
 import { BootTracker } from '../nodes/machines/boot-tracker.ts';
 import { DisruptedNodes } from '../nodes/machines/disrupted-nodes.ts';
+import { isSilent } from '../nodes/machines/observed.ts';
 import { Registrar } from '../nodes/machines/register.ts';
 import { isReporting } from '../nodes/machines/status.ts';
 import { bootPlan } from '../nodes/planning.ts';
 import { LiveFarm, type LiveFarmOptions } from '../overlays/live.ts';
+import { runPowerCommand } from '../power/power.ts';
 import { type LeaseStore, leasesFile, openLeases } from '../protocols/dhcp/leases/lease-store.ts';
 import { openProber } from '../protocols/dhcp/leases/prober.ts';
 import type { ServiceName } from './feature-server.ts';
@@ -44,6 +48,7 @@ export class ServerState {
   readonly images: Images;
   readonly bootVersions: BootVersions;
   readonly bootTracker: BootTracker;
+  readonly bmcs: BmcWatch;
   readonly disrupted: DisruptedNodes;
   readonly actions: BootActions;
   readonly registrar: Registrar;
@@ -73,6 +78,7 @@ export class ServerState {
       hasLiveTunnel,
       nextVersion: (node) => this.bootVersions.next(node),
     });
+    this.bmcs = this.watchBmcs();
     this.disrupted = new DisruptedNodes(
       live,
       (node) => this.bootTracker.machineOf(node),
@@ -134,6 +140,25 @@ export class ServerState {
       ask: (node, request, timeoutMs) =>
         callAgent(node, { key: live.key, trust: live.published.farm.trust }, request, timeoutMs),
     };
+  }
+
+  private watchBmcs(): BmcWatch {
+    const { live, bootTracker } = this;
+    const { clock } = this.options;
+    const observe = (node: Node) =>
+      observeNode(node, undefined, () => ({ key: live.key, trust: live.published.farm.trust }));
+    return new BmcWatch({
+      steady: steadyOf(clock),
+      isSilent(node) {
+        const machine = bootTracker.machineOf(node);
+        return machine !== undefined && isSilent(machine, clock.now());
+      },
+      async askBmcs(nodes) {
+        const results = await runPowerCommand(nodes, 'status', live.directory, observe);
+        return new Map(results.map(({ node, outcome }) => [node, outcome]));
+      },
+      noteOff: ({ address }) => bootTracker.reached(address, 'leaving', 'its BMC says that it is off'),
+    });
   }
 
   /** Returns the server's NIC on this network; undefined behind a relay. */

@@ -4,14 +4,17 @@ import type { Ipv4 } from '../base/addresses.ts';
 import { ChunkCache } from '../boot/http/chunk-cache.ts';
 import { SendScheduler } from '../boot/http/send-scheduler.ts';
 import { isLoaderFile } from '../boot/loader-choice.ts';
+import type { BootAction } from '../boot/plan.ts';
 import { isInsider } from '../config/addresses/insiders.ts';
 import type { Obstacle } from '../config/disks/obstacle.ts';
 import { reuseObstacle } from '../config/edit/history/reuses.ts';
+import type { Node } from '../config/farm.ts';
+import { nodesWith } from '../conflicts/findings.ts';
 import { ConflictWatch } from '../conflicts/watch.ts';
 import { runInWorker } from '../host/workers/run-in-worker.ts';
 import { hasLentNode } from '../image-store/lent-node.ts';
 import { outdatedImageProblem } from '../image-store/outdated-images.ts';
-import { withNextImages } from '../nodes/images/outdated-nodes.ts';
+import { withNextBoots } from '../nodes/images/with-next-boots.ts';
 import { FirmwareBoots } from '../nodes/machines/firmware-boots.ts';
 import { outdatedAgentProblems } from '../nodes/machines/outdated-agents.ts';
 import type { FarmStatus } from '../nodes/machines/status.ts';
@@ -110,8 +113,10 @@ export class Wiring {
       only,
       images,
       bootVersions: this.state.bootVersions,
-      bootAction: ({ name, profile }) => actions.current(name, clock.now()) ?? profile.boot,
-      status: () => this.status('anonymous'),
+      bootAction: (node) => this.bootAction(node),
+      checkPower: (nodes) => void this.state.bmcs.check(nodes),
+      hasWaitingRevert: ({ name }) => this.revertingNodes().has(name),
+      status: () => this.describedStatus('anonymous'),
       bootTracker,
       follower,
       waitingClients: () => this.waitingClients(),
@@ -208,11 +213,30 @@ export class Wiring {
     return this.context.downloadQueues.flatMap((queue) => queue.waitingClients());
   }
 
+  private bootAction({ name, profile }: Node): BootAction {
+    return this.state.actions.current(name, this.options.clock.now()) ?? profile.boot;
+  }
+
+  private revertingNodes(): ReadonlySet<string> {
+    return new Set(nodesWith(this.conflictWatch.summary, ['waiting']));
+  }
+
   private status(reader: Reader): FarmStatus {
-    const { live, bootVersions, bootTracker, follower } = this.state;
+    const { live, images, bootVersions } = this.state;
+    const reverting = this.revertingNodes();
+    const staged = new Map<string, string | undefined>();
+    return withNextBoots(this.describedStatus(reader), live.published.byName, bootVersions, (node) => ({
+      action: this.bootAction(node),
+      staged: staged.getOrInsertComputed(node.profile.image, (image) => images.staged(image)),
+      hasWaitingRevert: reverting.has(node.name),
+    }));
+  }
+
+  private describedStatus(reader: Reader): FarmStatus {
+    const { live, bootTracker, follower } = this.state;
     const { damaged, misplaced, outdated } = this.imageWatch.faults;
     const waiting = new Set(this.waitingClients());
-    const tracked = withNextImages(bootTracker.status(), live.published.byName, bootVersions);
+    const tracked = bootTracker.status();
     const nodes = tracked.nodes.map((node) => {
       const problem = follower.problemOf(node.name);
       return problem === undefined ? node : { ...node, problem };
@@ -270,6 +294,7 @@ export class Wiring {
   /** Stops following the disk, and ends the web UI's streams, for which the HTTP servers would wait. */
   stopWatching(): void {
     this.state.live.close();
+    this.state.bmcs.close();
     this.page.close();
     this.imageWatch.close();
     this.conflictWatch.close();

@@ -144,7 +144,7 @@ function byMessage(troubles: readonly Problem[]): readonly (readonly [string, Pr
 }
 
 function machineOf(node: NodeStatus, now: number): Machine {
-  const { id, address, mac, stage, detail, since, waiting, reached, agent } = node;
+  const { id, address, mac, stage, detail, since, waiting, reached, agent, nextBoot } = node;
   const facts = isReporting(node) ? node.cluster?.facts : undefined;
   const flags: string[] = flagNames.filter((name) => facts?.flags[name] === true);
   if (stage === 'up' && agent?.takesJobs === false) flags.push('nojobs');
@@ -160,6 +160,7 @@ function machineOf(node: NodeStatus, now: number): Machine {
     waiting,
     reached,
     flags,
+    nextBoot: nextBoot && { ...nextBoot, why: [...nextBoot.why] },
     measures: measuresOf(node),
   };
 }

@@ -23,6 +23,14 @@ const machineSchema = z.object({
   waiting: z.boolean().optional().describe("true while a download waits in the server's queue"),
   reached: z.partialRecord(z.enum(bootStages), time).optional().describe('when each stage of this boot was reached'),
   flags: z.array(z.string()).describe('as in farm status'),
+  nextBoot: z
+    .object({
+      action: z.string().describe('default, or the boot action that takes the place of a normal boot'),
+      version: z.string().optional().describe("NAME/VERSION; absent if the machine's image is not built"),
+      isTrial: z.boolean(),
+      why: z.array(z.string()).describe('clauses for people, the main reason first'),
+    })
+    .optional(),
   measures: z
     .object({
       cpus: z.int(),

@@ -96,12 +96,13 @@ function statusText(status: FarmStatus, now: number, paragraphs: readonly Paragr
 }
 
 function outdatedText({ nodes }: FarmStatus): string {
-  const byChange = new Map<string, string[]>();
-  for (const { name, agent, nextImage } of nodes) {
-    const change = `${agent?.image} -> ${nextImage}`;
-    if (nextImage !== undefined) byChange.getOrInsert(change, []).push(name);
-  }
-  const rows = [...byChange].map(([change, names]) => [foldNames(names), change]);
+  const outdated = nodes.filter(({ nextImage }) => nextImage !== undefined);
+  const byChange = Map.groupBy(
+    outdated,
+    ({ agent, nextImage, nextBoot }) =>
+      `${agent?.image} -> ${nextImage}${nextBoot ? `  (${nextBoot.why.join('; ')})` : ''}`,
+  );
+  const rows = [...byChange].map(([change, alike]) => [foldNames(alike.map(({ name }) => name)), change]);
   return rows.length === 0 ? '' : `\nThese nodes get another version of their image when they restart:\n${table(rows)}`;
 }
 

@@ -14,9 +14,11 @@ import { Images } from '../../image-store/images.ts';
 import { readActions } from '../../nodes/machines/action-store.ts';
 import { readObserved } from '../../nodes/machines/boot-state-store.ts';
 import { LastNics } from '../../nodes/machines/last-nics.ts';
+import type { NextBoot } from '../../nodes/machines/status-response.ts';
 import { bootPlan, createDhcpCallbacks } from '../../nodes/planning.ts';
 import type { DiscoveringFirmware } from '../../protocols/dhcp/discover.ts';
 import { copyLeases, leasesFile } from '../../protocols/dhcp/leases/lease-store.ts';
+import { fetchServedStatus } from '../farm-status.ts';
 import { clientIdArgument, relayIdArgument, uuidArgument } from '../identifier-arguments.ts';
 import { farmDirectory, ipv4Argument } from '../options.ts';
 import { report } from '../report.ts';
@@ -55,18 +57,28 @@ export function dhcpCommand(): Command {
         new Option('--arch <firmware>', 'show the boot file for this firmware only (default: all)').choices(firmwares),
       )
       .option('--json', 'output as JSON')
-      .action((text: string, options: WhyOptions, command: Command) => {
-        const why = explain(farmDirectory(command), text, options);
+      .action(async (text: string, options: WhyOptions, command: Command) => {
+        const directory = farmDirectory(command);
+        const nextBoots = await fetchNextBoots(directory);
+        const explained = explain(directory, text, options, nextBoots);
+        const why = { ...explained, nextBoot: nextBoots.get(explained.node ?? '') };
         report(options, why, whyText);
         process.exitCode = why.verdict === 'silence' ? 1 : 0;
       }),
   );
 }
 
+/** Only a running server knows the roll-outs, trials and hours as they stand. */
+async function fetchNextBoots(directory: string): Promise<ReadonlyMap<string, NextBoot | undefined>> {
+  const status = await fetchServedStatus(directory);
+  return new Map(status?.nodes.map(({ name, nextBoot }) => [name, nextBoot]));
+}
+
 function explain(
   directory: string,
   text: string,
   { uuid, clientId, relay, circuit, remote, arch }: WhyOptions,
+  nextBoots: ReadonlyMap<string, NextBoot | undefined>,
 ): DhcpExplanation {
   const farm = loadFarm(directory);
   const images = new Images(directory, []);
@@ -85,6 +97,7 @@ function explain(
   const plan = (node: Node): BootPlan | undefined =>
     bootPlan(farm, node, {
       images,
+      version: ({ name }) => nextBoots.get(name)?.version,
       nicInUse,
       kernelArgs: [],
       ordered: (node) => actionNow(actions.get(identityText(node)) ?? noRequestedActions, Date.now()),
@@ -103,7 +116,14 @@ function explain(
   return explainDhcp({ farm, registry, callbacks, plan, leases }, request);
 }
 
-function whyText({ verdict, node, steps, options, boot }: DhcpExplanation): string {
+function whyText({
+  verdict,
+  node,
+  steps,
+  options,
+  boot,
+  nextBoot,
+}: DhcpExplanation & { readonly nextBoot: NextBoot | undefined }): string {
   const heads: Record<DhcpExplanation['verdict'], string> = {
     node: `It is ${node}.`,
     lease: 'It is not a node; it gets a dynamic lease.',
@@ -123,6 +143,7 @@ function whyText({ verdict, node, steps, options, boot }: DhcpExplanation): stri
       return ['option', `${name} ${value}, ${from}${note}`];
     }),
     ...boot.map(({ client, file, how }) => ['boot', `${client}: ${file === undefined ? how : `${file} ${how}`}`]),
+    ...(nextBoot?.why ?? []).map((clause) => ['next boot', clause]),
   ];
   return `${heads[verdict]}\n${table(rows.map(([about = '', message = '']) => [`  ${about}`, message]))}`;
 }

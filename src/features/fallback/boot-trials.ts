@@ -1,6 +1,8 @@
 // Follows the nodes' boots, applies the rules to those that are trials, and chooses fallbacks.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { type Clock, steadyOf } from '../../base/clock.ts';
 import { errorMessage } from '../../base/errors.ts';
 import type { JournaledMap } from '../../base/journal/journaled-map.ts';
 import type { AgentReport } from '../../cluster/messages/server/report.ts';
@@ -9,21 +11,24 @@ import type { Node } from '../../config/farm.ts';
 import { trustOf } from '../../config/trust.ts';
 import { squashfsFile } from '../../image/manifest.ts';
 import type { ImageVersion, InitramfsFeature } from '../../image-store/images.ts';
-import type { TrialOutcome, VersionPolicy } from '../../nodes/images/boot-versions.ts';
+import type { VersionPolicy } from '../../nodes/images/boot-versions.ts';
+import type { TrialOutcome } from '../../nodes/images/next-boot.ts';
 import type { BootStep } from '../../nodes/machines/boot-tracker.ts';
+import { identityOf } from '../../nodes/machines/renames.ts';
 import type { ServerContext } from '../../server/feature-server.ts';
 import {
   hasBeenUp,
   imageOf,
+  inFarm,
   maxFailures,
   type NodeRecord,
-  openRecords,
   standingFailures,
   withFailure,
   withGood,
 } from './records.ts';
 import {
   type Circumstances,
+  isFrozen,
   judgeCall,
   judgeRestart,
   silenceSeconds,
@@ -31,20 +36,26 @@ import {
   type WatchCall,
 } from './rules.ts';
 
-export type TrialContext = Pick<ServerContext, 'live' | 'images' | 'bootVersions' | 'waitingClients' | 'log' | 'clock'>;
+export type TrialContext = Pick<
+  ServerContext,
+  'live' | 'images' | 'bootVersions' | 'waitingClients' | 'hasWaitingRevert' | 'log' | 'clock'
+>;
+
+type Records = Pick<JournaledMap<NodeRecord>, 'get' | 'values' | 'set' | 'close'>;
 
 /** The server's answer to images/initramfs/trial-watch. */
 export type Order = 'wait' | 'reset' | 'end';
 
-/** `tick` runs every second. After a longer gap than this, the server was frozen or its clock was set. */
+/** `tick` runs every second. After a longer gap than this, the server was frozen. */
 const maxTickGapMs = 20_000;
 
 /** Finds the version in the detail of the initramfs's last report, which names the root. */
 const rootPattern = /\/([\w.-]+\/[0-9a-f]{12})(?:\/root\.squashfs)?$/;
 
 export class BootTrials implements VersionPolicy {
-  readonly records: JournaledMap<NodeRecord>;
+  readonly records: Records;
   private readonly context: TrialContext;
+  private readonly clock: Clock;
   /** The latest boot of each node, if it is a trial. These are lost with the server, since an outage excuses them. */
   private readonly boots = new Map<string, TrialBoot>();
   /** The latest report of each agent in such a boot. */
@@ -57,16 +68,12 @@ export class BootTrials implements VersionPolicy {
   private crowdedAt = Number.NEGATIVE_INFINITY;
   private tickedAt: number;
 
-  constructor(context: TrialContext) {
+  constructor(context: TrialContext, open: (damaged: (error: unknown) => void) => Records) {
     this.context = context;
-    this.records = openRecords(context.live.directory, (error) => this.logUnkept(error));
-    this.outageAt = context.clock.now();
+    this.records = open((error) => this.logUnkept(error));
+    this.clock = steadyOf(context.clock);
+    this.outageAt = this.clock.now();
     this.tickedAt = this.outageAt;
-  }
-
-  fallBack(node: Node, assigned: ImageVersion): ImageVersion | undefined {
-    const outcome = this.trialOf(node, assigned);
-    return outcome?.state === 'fell-back' ? outcome.fallback : undefined;
   }
 
   trialOf(node: Node, version: ImageVersion): TrialOutcome | undefined {
@@ -94,9 +101,9 @@ export class BootTrials implements VersionPolicy {
 
   /** Notes what the rules must know of the server itself. */
   tick(): void {
-    const { live, clock, waitingClients } = this.context;
-    const now = clock.now();
-    if (Math.abs(now - this.tickedAt) > maxTickGapMs) this.outageAt = now;
+    const { live, waitingClients } = this.context;
+    const now = this.clock.now();
+    if (now - this.tickedAt > maxTickGapMs) this.outageAt = now;
     this.tickedAt = now;
     for (const client of waitingClients()) {
       this.crowdedAt = now;
@@ -105,18 +112,16 @@ export class BootTrials implements VersionPolicy {
     }
   }
 
-  /** Drops the records that can serve no boot, so that `farm image gc` does not keep their versions. */
+  /** Follows renames, and marks the records that can serve no boot, so that `farm image gc` does not keep their versions. */
   followFarm(): void {
-    const { farm, byName } = this.context.live.published;
-    for (const { node, good } of [...this.records.values()]) {
-      if (good === undefined) continue;
-      if (farm.fallback === undefined || byName.get(node)?.profile.image !== imageOf(good.version))
-        this.store({ node });
-    }
+    const followed = inFarm([...this.records.values()], this.context.live.published.farm);
+    const changed = followed.filter((record) => !isDeepStrictEqual(record, this.records.get(record.node)));
+    if (changed.length > 0) this.store(...changed);
   }
 
   noteStep(node: Node, step: BootStep): void {
     if (this.context.live.published.farm.fallback === undefined) return;
+    if (step.kind === 'stage' && step.stage === 'initramfs') this.noteRevert(node);
     if (step.kind === 'menu') this.noteMenu(node, step);
     else if (step.kind === 'kernel') this.noteDownload(node, { progress: 'kernel' });
     else if (step.kind === 'report') this.noteReport(node, step.report);
@@ -150,6 +155,17 @@ export class BootTrials implements VersionPolicy {
     return trial.isOver === true && call.state !== 'stalled' ? 'reset' : 'wait';
   }
 
+  /** Returns the nodes whose trials have fallen silent and have not restarted by themselves, with their versions. */
+  frozen(): ReadonlyMap<string, ImageVersion> {
+    const circumstances = this.circumstances();
+    const { byName } = this.context.live.published;
+    const frozen = [...this.boots].filter(([name, trial]) => {
+      const node = byName.get(name);
+      return node !== undefined && isFrozen(trial, circumstances) && this.isOnTrial(node, trial.version);
+    });
+    return new Map(frozen.map(([name, { version }]) => [name, version]));
+  }
+
   close(): Promise<void> {
     return this.records.close().catch((error: unknown) => this.logUnkept(error));
   }
@@ -168,20 +184,28 @@ export class BootTrials implements VersionPolicy {
 
   /** In a sealed farm anybody can ask for a menu in a node's name, so only signed calls begin and end boots there. */
   private noteMenu(node: Node, { action, hasPartialInitramfs }: BootStep & { readonly kind: 'menu' }): void {
-    const { live, bootVersions, clock } = this.context;
+    const { live, bootVersions } = this.context;
     if (!trustOf(live.published.farm).trustsAddresses) return;
     this.tick();
-    const now = clock.now();
+    const now = this.clock.now();
     this.endBoot(node, now);
     const version = bootVersions.next(node);
     if (action !== 'default' || version === undefined || this.trialOf(node, version)?.state !== 'pending') return;
     this.boots.set(node.name, { version, startedAt: now, lastSignAt: now, progress: 'menu', hasPartialInitramfs });
   }
 
+  /** The mount of the root carries a waiting revert out, and a fallback does not bring those files back. */
+  private noteRevert(node: Node): void {
+    if (!this.context.hasWaitingRevert(node)) return;
+    const { version, isTrial } = this.context.bootVersions.nextBoot(node);
+    const record = this.recordOf(node);
+    if (isTrial && record.revertedFor !== version) this.store({ ...record, revertedFor: version });
+  }
+
   private noteDownload(node: Node, change: Partial<Pick<TrialBoot, 'progress'>>): void {
     const trial = this.boots.get(node.name);
     if (trial === undefined || trial.boot !== undefined) return;
-    this.boots.set(node.name, { ...trial, ...change, lastSignAt: this.context.clock.now() });
+    this.boots.set(node.name, { ...trial, ...change, lastSignAt: this.clock.now() });
   }
 
   /** Returns true if the node's last boot was a trial that has failed in silence. */
@@ -199,10 +223,10 @@ export class BootTrials implements VersionPolicy {
     if (this.boots.has(node.name)) this.reports.set(node.name, report);
     if (stage !== 'up' || version === undefined) return;
     const { good } = this.recordOf(node);
-    const awaitsScreen = loginScreen === 'missing' && good?.hasLoginScreen === true;
+    const awaitsScreen = loginScreen !== 'shown' && good?.hasLoginScreen === true;
     // A PC without graphics has no login screen on any version. So only one that had it must show it again.
     if (awaitsScreen && version !== good.version && this.isOnTrial(node, version)) return;
-    const mayStillShowIt = awaitsScreen && uptime < this.circumstances().deadlineSeconds;
+    const mayStillShowIt = awaitsScreen && loginScreen === 'missing' && uptime < this.circumstances().deadlineSeconds;
     this.noteUp(node, version, loginScreen === 'shown' || mayStillShowIt);
   }
 
@@ -213,15 +237,16 @@ export class BootTrials implements VersionPolicy {
     const record = this.recordOf(node);
     if (record.good?.version === version && record.good.hasLoginScreen === hasLoginScreen) return;
     if (this.isOnTrial(node, version)) this.context.log('info', 'trial.passed', { node: node.name, version });
-    this.store(withGood(record, version, hasLoginScreen));
+    this.store({ ...withGood(record, version, hasLoginScreen), identity: identityOf(node) });
   }
 
   private countFailure(node: Node, version: ImageVersion, reason: string): void {
     const { images, log } = this.context;
     this.store(withFailure(this.recordOf(node), version, reason, images));
     log('warn', 'trial.failed', { node: node.name, version, reason });
-    const fallback = this.fallBack(node, version);
-    if (fallback !== undefined) log('error', 'trial.fell-back', { node: node.name, version, fallback });
+    const outcome = this.trialOf(node, version);
+    if (outcome?.state === 'fell-back')
+      log('error', 'trial.fell-back', { node: node.name, version, fallback: outcome.fallback });
   }
 
   private isOnTrial(node: Node, version: ImageVersion): boolean {
@@ -246,9 +271,9 @@ export class BootTrials implements VersionPolicy {
   }
 
   private circumstances(): Circumstances {
-    const { live, clock } = this.context;
+    const { live } = this.context;
     const deadlineSeconds = live.published.farm.fallback?.deadlineSeconds ?? Number.POSITIVE_INFINITY;
-    return { now: clock.now(), deadlineSeconds, outageAt: this.outageAt, crowdedAt: this.crowdedAt };
+    return { now: this.clock.now(), deadlineSeconds, outageAt: this.outageAt, crowdedAt: this.crowdedAt };
   }
 
   private recordOf({ name }: Node): NodeRecord {
@@ -256,8 +281,8 @@ export class BootTrials implements VersionPolicy {
   }
 
   /** A full or busy disk must not block booting, so nobody waits for the sync. */
-  private store(record: NodeRecord): void {
-    this.records.set([record]).catch((error: unknown) => this.logUnkept(error));
+  private store(...records: readonly NodeRecord[]): void {
+    this.records.set(records).catch((error: unknown) => this.logUnkept(error));
   }
 
   private logUnkept(error: unknown): void {

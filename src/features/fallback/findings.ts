@@ -1,4 +1,5 @@
 // Says which version has failed on which nodes and how, and which versions the nodes may fall back to.
+import { shellWord } from '../../base/shell.ts';
 import { foldNames } from '../../config/host-range.ts';
 import type { DoctorCheck } from '../../feature.ts';
 import { Images } from '../../image-store/images.ts';
@@ -23,7 +24,23 @@ export function failureProblems(records: readonly NodeRecord[], images: ShownIma
     isUrgent: true,
     nodes,
     reason: describeFailure(failure, nodes),
-    hint: adviseOn(failure, images),
+    hint: adviseOn(failure, images) + (failure.hasFallenBack && failure.hasReverted ? revertAdvice(nodes) : ''),
+  }));
+}
+
+function revertAdvice(nodes: readonly string[]): string {
+  const undo = `farm private undo ${shellWord(foldNames(nodes))}`;
+  return `; the failed trial has also carried out a revert, so to get those files back, run: ${undo}`;
+}
+
+/** `frozen` has the version of each node whose trial has fallen silent. */
+export function frozenProblems(frozen: ReadonlyMap<string, string>): readonly StatusProblem[] {
+  return [...Map.groupBy(frozen.keys(), (node) => frozen.get(node))].map(([version, nodes]) => ({
+    check: 'fallback',
+    isUrgent: true,
+    nodes,
+    reason: `${foldNames(nodes)} fell silent in a trial of ${version}, and did not restart`,
+    hint: 'unless it has lost its power or its network, the version freezes the PC: choose another, and reset the PC',
   }));
 }
 
@@ -32,14 +49,17 @@ interface Failure {
   readonly fallback: string;
   readonly how: string;
   readonly hasFallenBack: boolean;
+  readonly hasReverted: boolean;
 }
 
 function failureOf(record: NodeRecord, images: StoredImages): Failure | undefined {
   const failed = standingFailures(record, images);
-  if (failed === undefined || record.good === undefined || !images.exists(record.good.version)) return undefined;
+  if (failed === undefined || record.isDormant) return undefined;
+  if (record.good === undefined || !images.exists(record.good.version)) return undefined;
   const { version, failures } = failed;
   const how = [...new Set(failures)].join('; then ');
-  return { version, fallback: record.good.version, how, hasFallenBack: failures.length >= maxFailures };
+  const hasFallenBack = failures.length >= maxFailures;
+  return { version, fallback: record.good.version, how, hasFallenBack, hasReverted: record.revertedFor === version };
 }
 
 function describeFailure({ version, fallback, how, hasFallenBack }: Failure, nodes: readonly string[]): string {
@@ -72,7 +92,7 @@ export function heldVersions(directory: string): readonly HeldVersion[] {
   const fallenBack = new Map<string, string[]>();
   const others = new Map<string, string[]>();
   for (const record of readRecords(directory)) {
-    if (record.good === undefined) continue;
+    if (record.good === undefined || record.isDormant) continue;
     const nodes = failureOf(record, images)?.hasFallenBack === true ? fallenBack : others;
     nodes.getOrInsert(record.good.version, []).push(record.node);
   }

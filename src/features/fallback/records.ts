@@ -4,8 +4,10 @@ import * as z from 'zod';
 import { replayUndamaged } from '../../base/journal/journal.ts';
 import { JournaledMap } from '../../base/journal/journaled-map.ts';
 import { stateDirectory } from '../../config/directory.ts';
+import type { Farm } from '../../config/farm.ts';
 import type { Images, ImageVersion } from '../../image-store/images.ts';
 import { checkedEntry } from '../../nodes/machines/journal-entry.ts';
+import { followRenames, identitiesOf, identityOf } from '../../nodes/machines/renames.ts';
 
 /** The number of failed trials after which a node falls back. One failure may be an accident of that boot. */
 export const maxFailures = 2;
@@ -15,10 +17,16 @@ const maxEarlierVersions = 16;
 
 const recordSchema = z.object({
   node: z.string(),
+  /** The node's identity, by which the record follows a rename. */
+  identity: z.string().optional(),
+  /** True while farm.yaml has no use for the record. It is kept, because that may be a typo. */
+  isDormant: z.literal(true).optional(),
   /** The version on which the node was last up. */
   good: z.object({ version: z.string(), hasLoginScreen: z.boolean() }).optional(),
   /** The versions on which it was up before, the latest first. */
   earlier: z.array(z.string()).optional(),
+  /** The version whose trial has carried out a revert of the node's own files. */
+  revertedFor: z.string().optional(),
   /** `chosenAt` is that of the image when the version failed. `failures` says how each trial ended. */
   failed: z.object({ version: z.string(), chosenAt: z.number().optional(), failures: z.array(z.string()) }).optional(),
 });
@@ -57,6 +65,23 @@ export function withGood(record: NodeRecord, version: ImageVersion, hasLoginScre
     earlier: versions.filter((each) => each !== version).slice(0, maxEarlierVersions),
     failed: failed?.version !== version && earlier.includes(version) ? failed : undefined,
   };
+}
+
+/** Returns the records as they belong to this farm. A name that has lost its record gets an empty one. */
+export function inFarm(records: readonly NodeRecord[], farm: Pick<Farm, 'nodes' | 'fallback'>): readonly NodeRecord[] {
+  const stored = records.flatMap(({ node, identity }) => (identity === undefined ? [] : [[node, identity] as const]));
+  const newName = followRenames(Object.fromEntries(stored), identitiesOf(farm.nodes));
+  const nodes = new Map(farm.nodes.map((node) => [node.name, node]));
+  const followed = new Map<string, NodeRecord>(records.map(({ node }) => [node, { node }]));
+  for (const { isDormant: _, ...record } of records) {
+    const name = newName(record.node);
+    if (name === undefined || record.good === undefined) continue;
+    const node = nodes.get(name);
+    const isUsed = farm.fallback !== undefined && node?.profile.image === imageOf(record.good.version);
+    const identity = node && { identity: identityOf(node) };
+    followed.set(name, { ...record, node: name, ...identity, ...(!isUsed && { isDormant: true }) });
+  }
+  return [...followed.values()];
 }
 
 function journalPath(directory: string): string {

@@ -1,4 +1,4 @@
-// Decides when a trial boot has failed, and when its PC is reset. Pure. Times are in milliseconds since the epoch.
+// Decides when a trial boot has failed, and when its PC is reset. Pure. Times are milliseconds of the steady clock.
 //
 // A boot can fail in three ways. The node says so (`judgeCall` with the state `failed`), it is not up by the deadline
 // (`judgeCall` again), or it falls silent and restarts by itself (`judgeRestart`).
@@ -82,6 +82,15 @@ export function judgeRestart(trial: TrialBoot, restartedAt: number, circumstance
   return isOwnRestart ? silentEnds[trial.progress] : undefined;
 }
 
+/** Returns true if a boot has stopped calling, and the time in which the PC would restart by itself is over. */
+export function isFrozen(
+  { progress, isExcused, lastSignAt }: TrialBoot,
+  { now, deadlineSeconds }: Circumstances,
+): boolean {
+  const waitMs = (silenceSeconds(deadlineSeconds) + firmwareSeconds(deadlineSeconds)) * 1000;
+  return progress !== 'menu' && isExcused !== true && now - lastSignAt > waitMs;
+}
+
 export interface Judgement {
   readonly trial: TrialBoot;
   /** Set once for a boot, if its failure counts. */
@@ -125,6 +134,8 @@ function describeLateness(report: AgentReport | undefined, deadlineSeconds: numb
   if (report === undefined) return `it was not up after ${deadline}, and no agent had reported`;
   const list = (label: string, units: readonly string[] = []): string =>
     units.length === 0 ? '' : ` (${label}: ${units.slice(0, maxUnitsShown).join(', ')})`;
+  if (report.stage === 'up' && report.loginScreen === undefined)
+    return 'it starts no display manager, so it has lost its login screen';
   return report.stage === 'up'
     ? `it had no login screen after ${deadline}${list('failed', report.failedUnits)}`
     : `it was not up after ${deadline}${list('still starting', report.startingUnits)}`;

@@ -6,7 +6,8 @@ import type { FarmStatus } from '../../nodes/machines/status.ts';
 import { usesOf } from '../../nodes/machines/use.ts';
 import type { FeatureServer, FeatureService, ServerContext } from '../../server/feature-server.ts';
 import { BootTrials } from './boot-trials.ts';
-import { failureProblems } from './findings.ts';
+import { failureProblems, frozenProblems } from './findings.ts';
+import { openRecords } from './records.ts';
 import { type WatchCall, watchStates } from './rules.ts';
 
 const tickIntervalMs = 1000;
@@ -15,7 +16,7 @@ export const server: FeatureServer = { open };
 
 function open(context: ServerContext): FeatureService {
   const { live, images, bootTracker } = context;
-  const trials = new BootTrials(context);
+  const trials = new BootTrials(context, (damaged) => openRecords(live.directory, damaged));
   bootTracker.onStep((node, step) => trials.noteStep(node, step));
   return {
     versions: trials,
@@ -35,7 +36,7 @@ function open(context: ServerContext): FeatureService {
     },
     close: () => trials.close(),
     describe(status) {
-      const found = failureProblems([...trials.records.values()], images);
+      const found = [...failureProblems([...trials.records.values()], images), ...frozenProblems(trials.frozen())];
       return found.length === 0 ? status : { ...status, problems: [...(status.problems ?? []), ...found] };
     },
   };

@@ -2,20 +2,17 @@
 import { problemFinding } from '../../doctor/nodes/problems.ts';
 import type { DoctorCheck } from '../../feature.ts';
 import { hoursCheck } from './problems.ts';
-import { dayNames, formatWallTime, openingAt, wallTime } from './schedule.ts';
-import { scheduleOf, timeZoneOf } from './settings.ts';
+import { hasHours, roomTimes } from './room-times.ts';
+import { SystemZones } from './time-zone.ts';
 
-export const doctor: DoctorCheck = ({ farm, status: { problems = [] } }) => {
-  const profiles = new Map(farm.nodes.flatMap(({ profile }) => (profile.hours ? [[profile.name, profile]] : [])));
-  if (profiles.size === 0) return [];
+/** Shows the running server's own times, since only those wake a PC. */
+export const doctor: DoctorCheck = async ({ farm, status: { problems = [], hours } }) => {
+  if (!hasHours(farm)) return [];
   const now = Date.now();
-  const timeZone = timeZoneOf(farm);
-  const states = [...profiles].map(([name, profile]) => {
-    const schedule = scheduleOf(profile, timeZone);
-    return `${name} is ${schedule !== undefined && openingAt(schedule, now) !== undefined ? 'open' : 'closed'}`;
-  });
-  const time = wallTime(now, timeZone);
-  const message = `it is ${dayNames[time.dayOfWeek % 7]} ${formatWallTime(time)} in ${timeZone}: profile ${states.join(', ')}`;
+  const { day, time, zone, profiles } =
+    hours ?? roomTimes(farm, await new SystemZones().at(farm.hoursTimeZone, now), now);
+  const states = profiles.map(({ name, opening }) => `${name} is ${opening === undefined ? 'closed' : 'open'}`);
+  const message = `it is ${day} ${time} in ${zone}: profile ${states.join(', ')}`;
   return [
     { check: hoursCheck, state: 'ok', message },
     ...problems.filter(({ check }) => check === hoursCheck).map(problemFinding),

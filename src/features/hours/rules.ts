@@ -1,11 +1,17 @@
 // Decides for one node whether to wake it or to switch it off. Pure. README.md has the states.
+import { powerHolder } from '../../nodes/images/next-boot.ts';
 import { isReporting } from '../../nodes/machines/status.ts';
 import type { NodeStatus } from '../../nodes/machines/status-response.ts';
 import { usesOf } from '../../nodes/machines/use.ts';
 
+/** The number of quick attempts, after which a node is reported. */
 const maxWakeAttempts = 3;
 /** The wait before a node is woken again, in which most firmware reaches the network. */
 const wakeRetryMs = 3 * 60_000;
+/** The wait between the later attempts, which bring a room back after a long power cut. */
+const lateRetryMs = 15 * 60_000;
+/** A node that goes off this soon after farm's order has obeyed it. */
+const shutdownMs = 3 * 60_000;
 /** A node is not switched off this shortly before an opening. It might still be shutting down when it is woken. */
 export const openingSoonMs = 15 * 60_000;
 /** Time before a node that has not gone off is asked again. */
@@ -14,10 +20,14 @@ const offRetryMs = 60_000;
 export interface Situation {
   /** Monotonic time in milliseconds, so that a jump of the server's clock shortens no wait. */
   readonly now: number;
+  /** The wall-clock time, written as an opening's name is. */
+  readonly time: string;
   /** The name of the current opening; undefined after hours. */
   readonly opening: string | undefined;
   readonly opensSoon: boolean;
   readonly status: NodeStatus;
+  /** The time since the server last heard of the node. */
+  readonly silentMs: number;
   /** False if the node would boot something that farm could not switch off again, such as its own disk. */
   readonly bootsFarm: boolean;
   readonly alwaysOn: boolean;
@@ -30,16 +40,20 @@ export interface Waking {
   readonly attempts: number;
   /** The time of the last attempt. */
   readonly at: number;
-  /** The status's `lastSeen` before the first attempt. Any other value is a sign of life. */
-  readonly lastSeen: number | undefined;
 }
 
 export interface NodeMemory {
-  /** The last opening in which the node was on. Only this field outlasts the server. */
+  /**
+   * A wall-clock time of the opening in which the node was last on; undefined if that was after hours, or farm has
+   * switched it off. Only this field outlasts the server.
+   */
   readonly wasOnIn?: string | undefined;
+  readonly isOn?: boolean;
   readonly waking?: Waking | undefined;
   readonly idleSince?: number | undefined;
   readonly toldOffAt?: number | undefined;
+  /** The number of orders to go off since the node has become idle. */
+  readonly offOrders?: number | undefined;
 }
 
 export interface Step {
@@ -50,44 +64,78 @@ export interface Step {
 export function nextStep(before: NodeMemory, situation: Situation): Step {
   const { now, opening, status } = situation;
   const isIdle = usesOf(status).length === 0;
-  const isOn = isReporting(status) || hasWoken(before.waking, status);
+  const isOn = showsLife(situation);
   const memory: NodeMemory = {
     ...before,
+    isOn,
+    wasOnIn: lastOnIn(before, isOn, situation),
     idleSince: isIdle ? (before.idleSince ?? now) : undefined,
-    ...(isOn && { waking: undefined, wasOnIn: opening ?? before.wasOnIn }),
+    toldOffAt: isOn ? before.toldOffAt : undefined,
+    offOrders: isIdle && opening === undefined ? before.offOrders : undefined,
+    ...(isOn && { waking: undefined }),
   };
   return opening === undefined ? afterHours(memory, situation) : withinHours(memory, situation, opening);
 }
 
 /** A boot counts at any stage, since `farm status` explains those that fail. */
-function hasWoken(waking: Waking | undefined, { stage, lastSeen }: NodeStatus): boolean {
-  return waking !== undefined && lastSeen !== waking.lastSeen && stage !== 'leaving';
+function showsLife({ status, silentMs }: Situation): boolean {
+  return isReporting(status) || (status.stage !== 'leaving' && status.stage !== 'silent' && silentMs < wakeRetryMs);
 }
 
-function withinHours(memory: NodeMemory, { now, status, bootsFarm }: Situation, opening: string): Step {
-  // Whoever switches a PC off during the hours wants it off.
-  if (memory.wasOnIn === opening) return { memory };
-  if (!bootsFarm) return { memory: { ...memory, waking: undefined } };
+/**
+ * A running node has the opening's name, which need not be stored again each minute. A node that goes off gets the exact
+ * time, which stays within the opening if an edit moves its beginning.
+ */
+function lastOnIn(before: NodeMemory, isOn: boolean, situation: Situation): string | undefined {
+  const { now, time, opening } = situation;
+  const hasJustGoneOff = before.isOn === true && before.wasOnIn !== undefined;
+  if (!isOn && !hasJustGoneOff) return before.wasOnIn;
+  const wasToldOff = before.toldOffAt !== undefined && now - before.toldOffAt < shutdownMs;
+  if (opening === undefined || wasToldOff || isRestartedByFarm(situation)) return undefined;
+  return isOn ? opening : time;
+}
+
+/** Returns true if a feature has reserved the node in its last reported boot, as a roll-out does to restart it. */
+function isRestartedByFarm({ now, status: { reserved, agent }, silentMs }: Situation): boolean {
+  return reserved !== undefined && agent !== undefined && now - silentMs - agent.uptime * 1000 < reserved.since;
+}
+
+function withinHours(memory: NodeMemory, situation: Situation, opening: string): Step {
+  const { now, time, status, silentMs, bootsFarm } = situation;
+  const { isOn, wasOnIn } = memory;
+  const wasOn = wasOnIn !== undefined && opening <= wasOnIn && wasOnIn <= time;
+  // Whoever shuts a PC down during the hours wants it off. A boot that ends at the menu has gone on to the PC's disk.
+  const isLeftAlone = wasOn && (status.stage === 'leaving' || status.stage === 'menu');
+  const mayComeBack = (wasOn || status.reserved !== undefined) && silentMs < wakeRetryMs;
+  if (isOn === true || isLeftAlone || mayComeBack || !bootsFarm) return { memory: { ...memory, waking: undefined } };
   const last = memory.waking?.opening === opening ? memory.waking : undefined;
-  if (last !== undefined && (last.attempts >= maxWakeAttempts || now - last.at < wakeRetryMs)) return { memory };
-  const waking = { opening, attempts: (last?.attempts ?? 0) + 1, at: now, lastSeen: status.lastSeen };
-  return { memory: { ...memory, waking }, action: 'wake' };
+  if (last !== undefined && now - last.at < (last.attempts < maxWakeAttempts ? wakeRetryMs : lateRetryMs))
+    return { memory };
+  return { memory: { ...memory, waking: { opening, attempts: (last?.attempts ?? 0) + 1, at: now } }, action: 'wake' };
 }
 
 function afterHours(memory: NodeMemory, situation: Situation): Step {
   const { now, offAfterMs } = situation;
-  const { idleSince, toldOffAt = Number.NEGATIVE_INFINITY } = memory;
+  const { idleSince, offOrders = 0, toldOffAt = Number.NEGATIVE_INFINITY } = memory;
   const isDue = idleSince !== undefined && now - idleSince >= offAfterMs && now - toldOffAt >= offRetryMs;
-  return isDue && maySwitchOff(situation) ? { memory: { ...memory, toldOffAt: now }, action: 'off' } : { memory };
+  if (!isDue || !maySwitchOff(situation)) return { memory };
+  return { memory: { ...memory, toldOffAt: now, offOrders: offOrders + 1 }, action: 'off' };
 }
 
 /** Returns true if only its use keeps a running node on. */
 export function maySwitchOff({ opening, opensSoon, alwaysOn, status }: Situation): boolean {
-  const belongsToOthers = status.reserved !== undefined || status.sleepsByQueue === true;
-  return opening === undefined && !opensSoon && !alwaysOn && !belongsToOthers;
+  return (
+    opening === undefined && !opensSoon && !alwaysOn && powerHolder({ ...status, keptOn: false }) === 'closed-room'
+  );
 }
 
-/** Returns true from the end of the last attempt until the node is seen, or is woken for the next opening. */
+/** Returns true if an idle node still reports although it has had the time to shut down. */
+export function ignoresOrders({ offOrders = 0 }: NodeMemory): boolean {
+  return offOrders > shutdownMs / offRetryMs;
+}
+
+/** Returns true from the end of the last quick attempt until the node is seen, or is woken for the next opening. */
 export function hasFailedToWake({ waking }: NodeMemory, now: number): boolean {
-  return waking !== undefined && waking.attempts >= maxWakeAttempts && now - waking.at >= wakeRetryMs;
+  if (waking === undefined) return false;
+  return waking.attempts > maxWakeAttempts || (waking.attempts === maxWakeAttempts && now - waking.at >= wakeRetryMs);
 }

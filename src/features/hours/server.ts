@@ -1,11 +1,12 @@
 // Keeps the opening hours while `farm serve` runs.
 import type { FeatureServer } from '../../server/feature-server.ts';
+import { effectsOn } from './effects.ts';
 import { hoursProblems } from './problems.ts';
 import { Timekeeper } from './timekeeper.ts';
 
 export const server: FeatureServer = {
   open(context) {
-    const timekeeper = new Timekeeper(context);
+    const timekeeper = new Timekeeper(context, effectsOn(context.live));
     return {
       async start() {
         // Without the agents' reports, every node would seem to be off.
@@ -22,12 +23,15 @@ export const server: FeatureServer = {
         };
       },
       describe(status) {
-        const { openNodes, troubles } = timekeeper;
-        if (openNodes.size + troubles.size === 0) return status;
+        const { times, isOpen, troubles } = timekeeper;
+        if (times === undefined) return status;
         return {
           ...status,
-          nodes: status.nodes.map((node) => (openNodes.has(node.name) ? { ...node, keptOn: true } : node)),
-          problems: [...(status.problems ?? []), ...hoursProblems(troubles)],
+          hours: times,
+          nodes: status.nodes.map((node) =>
+            isOpen.has(node.name) ? { ...node, keptOn: isOpen.get(node.name) } : node,
+          ),
+          ...(troubles.size > 0 && { problems: [...(status.problems ?? []), ...hoursProblems(troubles)] }),
         };
       },
     };

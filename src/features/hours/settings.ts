@@ -1,6 +1,5 @@
 // The keys `hours`, `holidays` and `off_after` of a profile, and `hours_time_zone` of farm.yaml.
 import * as z from 'zod';
-import type { Farm, Profile } from '../../config/farm.ts';
 import { defineSettings } from '../../config/feature-settings.ts';
 import { parseDuration } from '../../config/quantities.ts';
 import { parseHoliday, parseHours, type Schedule, wallTime } from './schedule.ts';
@@ -17,6 +16,9 @@ declare module '../../config/farm.ts' {
 
 const defaultOffAfterSeconds = 15 * 60;
 
+/** The longest `hours` or `holidays`, which is enough for 400 ranges of days. The server goes through them in each round. */
+const maxLength = 10_000;
+
 /**
  * Accepts one text or a list of them, and applies `parse` to each line. The list is joined with commas and cut at
  * `separator`, because YAML cuts `[Mon,Wed 08:00-12:00]` at each comma, and text without brackets at none.
@@ -24,7 +26,12 @@ const defaultOffAfterSeconds = 15 * 60;
 function linesSchema<Item>(separator: RegExp, parse: (text: string) => Item | undefined, expected: string) {
   return z.union([z.string(), z.array(z.string())], { error: expected }).transform((value, context) => {
     const texts = [value].flat();
-    const lines = texts.length === 0 ? [] : texts.join(',').split(separator);
+    const joined = texts.join(',');
+    if (joined.length > maxLength) {
+      context.addIssue({ code: 'custom', message: `expected at most ${maxLength} characters, not ${joined.length}` });
+      return [];
+    }
+    const lines = texts.length === 0 ? [] : joined.split(separator);
     return lines.flatMap((text) => {
       const item = parse(text);
       if (item !== undefined) return [item];
@@ -76,13 +83,3 @@ export const settings = defineSettings({
   toProfile: ({ hours = [], holidays = [], off_after: seconds = defaultOffAfterSeconds }) =>
     hours.flat().length === 0 ? {} : { hours: { ranges: hours.flat(), holidays, offAfterMs: seconds * 1000 } },
 });
-
-export function timeZoneOf({ hoursTimeZone }: Farm): string {
-  // Node.js names no zone if TZ or /etc/localtime is unknown to it, and then runs in UTC.
-  const ofServer: string | undefined = new Intl.DateTimeFormat().resolvedOptions().timeZone;
-  return hoursTimeZone ?? (ofServer !== undefined && isTimeZone(ofServer) ? ofServer : 'UTC');
-}
-
-export function scheduleOf({ hours }: Profile, timeZone: string): Schedule | undefined {
-  return hours && { ranges: hours.ranges, holidays: hours.holidays, timeZone };
-}

@@ -5,13 +5,17 @@ import { join } from 'node:path';
 import { unlessError, WireError } from '../../base/errors.ts';
 import { replaceFile } from '../../base/files/replace-file.ts';
 import { readJson } from '../../base/json/read.ts';
-import { objectParser, recordOf, text } from '../../base/json/schemas.ts';
+import { objectParser, optional, recordOf, text } from '../../base/json/schemas.ts';
 import { stateDirectory } from '../../config/directory.ts';
+import type { Identities } from '../../nodes/machines/renames.ts';
 
-/** Openings by node name. */
-export type Openings = Readonly<Record<string, string>>;
+export interface Openings {
+  /** Wall-clock times by node name. */
+  readonly wasOnIn: Readonly<Record<string, string>>;
+  readonly identities?: Identities | undefined;
+}
 
-const readStored = objectParser(() => ({ wasOnIn: recordOf(text) }));
+const readStored = objectParser(() => ({ wasOnIn: recordOf(text), identities: optional(recordOf(text)) }));
 
 function pathIn(directory: string): string {
   return join(stateDirectory(directory), 'hours.json');
@@ -21,13 +25,13 @@ function pathIn(directory: string): string {
 export function readOpenings(directory: string): Openings {
   const stored = unlessError(['ENOENT'], () => readFileSync(pathIn(directory), 'utf8'));
   try {
-    return stored === undefined ? {} : readJson(stored, readStored).wasOnIn;
+    return stored === undefined ? { wasOnIn: {} } : readJson(stored, readStored);
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
     throw new Error(`${pathIn(directory)} is damaged (${error.message}), so farm goes on without it`, { cause: error });
   }
 }
 
-export function storeOpenings(directory: string, wasOnIn: Openings): void {
-  replaceFile(pathIn(directory), `${JSON.stringify({ wasOnIn })}\n`);
+export function storeOpenings(directory: string, openings: Openings): void {
+  replaceFile(pathIn(directory), `${JSON.stringify(openings)}\n`);
 }

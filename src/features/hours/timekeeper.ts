@@ -1,19 +1,17 @@
 // Applies the rules to all nodes every few seconds, and carries out what they decide.
 import { setTimeout as delay } from 'node:timers/promises';
+import { steadyOf } from '../../base/clock.ts';
 import { errorMessage } from '../../base/errors.ts';
 import { inParallel } from '../../base/in-parallel.ts';
 import type { Node } from '../../config/farm.ts';
 import { foldNames } from '../../config/host-range.ts';
-import { observeNode } from '../../nodes/jobs/observed-node.ts';
-import { powerIfIdle } from '../../nodes/jobs/power-if-idle.ts';
+import { followRenames, type Identities, identitiesOf } from '../../nodes/machines/renames.ts';
 import type { NodeStatus } from '../../nodes/machines/status-response.ts';
-import { runPowerCommand } from '../../power/power.ts';
 import type { ServerContext } from '../../server/feature-server.ts';
+import type { HoursEffects } from './effects.ts';
 import type { Trouble } from './problems.ts';
-import { hasFailedToWake, maySwitchOff, type NodeMemory, nextStep, openingSoonMs, type Situation } from './rules.ts';
-import { openingAt } from './schedule.ts';
-import { scheduleOf, timeZoneOf } from './settings.ts';
-import { readOpenings, storeOpenings } from './stored-openings.ts';
+import { hasHours, type RoomTimes, roomTimes } from './room-times.ts';
+import { hasFailedToWake, ignoresOrders, maySwitchOff, type NodeMemory, nextStep, type Situation } from './rules.ts';
 
 const roundMs = 2000;
 const maxConcurrentNodes = 32;
@@ -24,30 +22,39 @@ interface Subject {
 }
 
 export class Timekeeper {
-  /** The nodes whose room is open, and the nodes that need the administrator, as of the last round. */
-  openNodes: ReadonlySet<string> = new Set();
+  /** The time, whether each node's room is open, and the nodes that need the administrator, as of the last round. */
+  times: RoomTimes | undefined;
+  isOpen: ReadonlyMap<string, boolean> = new Map();
   troubles: ReadonlyMap<string, Trouble> = new Map();
   private readonly context: ServerContext;
-  private readonly memories = new Map<string, NodeMemory>();
+  private readonly effects: HoursEffects;
+  private memories = new Map<string, NodeMemory>();
+  private identities: Identities = {};
+  /** The nodes of farm.yaml whose names the memories have. */
+  private followed: readonly Node[] | undefined;
   /** Why the last attempt to wake a node, or to switch it off, could not be made. */
   private readonly errors = new Map<string, string>();
   private hasUnsavedOpenings = false;
   private lastError = '';
 
-  constructor(context: ServerContext) {
+  constructor(context: ServerContext, effects: HoursEffects) {
     this.context = context;
+    this.effects = effects;
   }
 
   /** Resolves soon after `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    await this.logErrors(() => {
-      for (const [name, wasOnIn] of Object.entries(readOpenings(this.context.live.directory)))
-        this.memories.set(name, { wasOnIn });
-    });
+    await this.logErrors(() => this.load());
     while (!signal.aborted) {
       await this.logErrors(() => this.round(signal));
       await delay(roundMs, undefined, { signal }).catch(() => {}); // the loop's condition handles the abort
     }
+  }
+
+  load(): void {
+    const stored = this.effects.read();
+    for (const [name, wasOnIn] of Object.entries(stored.wasOnIn)) this.memories.set(name, { wasOnIn });
+    this.identities = stored.identities ?? {};
   }
 
   private async logErrors(work: () => unknown): Promise<void> {
@@ -61,8 +68,15 @@ export class Timekeeper {
     }
   }
 
-  private async round(signal: AbortSignal): Promise<void> {
-    const subjects = this.subjects();
+  async round(signal: AbortSignal): Promise<void> {
+    const { live, clock } = this.context;
+    const { farm } = live.published;
+    const instant = clock.now();
+    const zone = hasHours(farm) ? await this.effects.zones.at(farm.hoursTimeZone, instant) : undefined;
+    this.times = zone && roomTimes(farm, zone, instant);
+    const subjects = this.times === undefined ? [] : this.subjects(farm.nodes, this.times);
+    if (subjects.length > 0) this.followNames(farm.nodes);
+    this.context.checkPower(subjects.map(({ node }) => node));
     const due: Record<'wake' | 'off', Subject[]> = { wake: [], off: [] };
     const troubles = new Map<string, Trouble>();
     for (const subject of subjects) {
@@ -76,32 +90,41 @@ export class Timekeeper {
       if (trouble !== undefined) troubles.set(name, trouble);
     }
     this.troubles = troubles;
-    this.openNodes = new Set(subjects.flatMap(({ node, situation }) => (situation.opening ? [node.name] : [])));
+    this.isOpen = new Map(subjects.map(({ node, situation }) => [node.name, situation.opening !== undefined]));
     await Promise.all([this.switchOff(due.off), this.wake(due.wake, signal)]);
-    this.save(subjects);
+    this.save();
   }
 
-  private subjects(): readonly Subject[] {
-    const { live, clock, status, bootAction } = this.context;
-    const { farm } = live.published;
-    if (farm.nodes.every(({ profile }) => profile.hours === undefined)) return [];
+  private subjects(nodes: readonly Node[], { time, profiles }: RoomTimes): readonly Subject[] {
+    const { clock, status, bootAction } = this.context;
     const statuses = new Map<string, NodeStatus>(status().nodes.map((node) => [node.name, node]));
-    const timeZone = timeZoneOf(farm);
+    const rooms = new Map(profiles.map(({ name, ...room }) => [name, room]));
     const instant = clock.now();
-    const times = new Map<string, Pick<Situation, 'opening' | 'opensSoon'>>();
-    return farm.nodes.flatMap((node) => {
+    const now = steadyOf(clock).now();
+    return nodes.flatMap((node) => {
       const { name, hours, alwaysOn } = node.profile;
-      const schedule = scheduleOf(node.profile, timeZone);
+      const room = rooms.get(name);
       const seen = statuses.get(node.name);
-      if (hours === undefined || schedule === undefined || seen === undefined) return [];
-      const time = times.getOrInsertComputed(name, () => ({
-        opening: openingAt(schedule, instant),
-        opensSoon: openingAt(schedule, instant + openingSoonMs) !== undefined,
-      }));
+      if (hours === undefined || room === undefined || seen === undefined) return [];
+      const silentMs = instant - (seen.lastSeen ?? Number.NEGATIVE_INFINITY);
       const bootsFarm = bootAction(node) === 'default';
       const { offAfterMs } = hours;
-      return { node, situation: { ...time, now: performance.now(), status: seen, bootsFarm, alwaysOn, offAfterMs } };
+      return { node, situation: { ...room, now, time, status: seen, silentMs, bootsFarm, alwaysOn, offAfterMs } };
     });
+  }
+
+  private followNames(nodes: readonly Node[]): void {
+    if (nodes === this.followed) return;
+    const identities = identitiesOf(nodes);
+    const newName = followRenames(this.identities, identities);
+    const memories = new Map<string, NodeMemory>();
+    for (const [name, memory] of this.memories) {
+      const renamed = newName(name);
+      if (renamed !== undefined) memories.set(renamed, memory);
+    }
+    this.memories = memories;
+    this.identities = identities;
+    this.followed = nodes;
   }
 
   private troubleOf({ node, situation }: Subject, memory: NodeMemory): Trouble | undefined {
@@ -109,19 +132,17 @@ export class Timekeeper {
     if (hasFailedToWake(memory, situation.now) || (memory.waking !== undefined && error !== undefined))
       return { kind: 'asleep', error };
     if (!maySwitchOff(situation)) return undefined;
-    return memory.idleSince !== undefined && memory.toldOffAt !== undefined && error !== undefined
-      ? { kind: 'awake', error }
-      : undefined;
+    if (memory.idleSince === undefined || memory.toldOffAt === undefined) return undefined;
+    if (error !== undefined) return { kind: 'awake', error };
+    return ignoresOrders(memory) ? { kind: 'awake', error: 'it accepts the order, but goes on running' } : undefined;
   }
 
   private async wake(subjects: readonly Subject[], signal: AbortSignal): Promise<void> {
     if (subjects.length === 0) return;
-    const { live, log } = this.context;
     const statuses = new Map(subjects.map(({ node, situation }) => [node, situation.status]));
-    const nodes = [...statuses.keys()];
-    log('info', 'hours.waking', { nodes: foldNames(nodes.map(({ name }) => name)) });
-    const observe = (node: Node) => observeNode(node, statuses.get(node), () => this.access());
-    for (const { node, outcome } of await runPowerCommand(nodes, 'on', live.directory, observe, { signal })) {
+    const { log } = this.context;
+    log('info', 'hours.waking', { nodes: foldNames(subjects.map(({ node }) => node.name)) });
+    for (const { node, outcome } of await this.effects.wake(statuses, signal)) {
       if (outcome.kind === 'failed') this.errors.set(node, outcome.reason);
       else this.errors.delete(node);
     }
@@ -131,7 +152,7 @@ export class Timekeeper {
     const { log } = this.context;
     await inParallel(subjects, maxConcurrentNodes, async ({ node, situation }) => {
       try {
-        const uses = await powerIfIdle(node, situation.status, this.access(), 'poweroff');
+        const uses = await this.effects.switchOffIfIdle(node, situation.status);
         this.errors.delete(node.name);
         if (uses.length === 0) log('info', 'hours.off', { node: node.name });
         else log('info', 'hours.in-use', { node: node.name, uses });
@@ -141,18 +162,12 @@ export class Timekeeper {
     });
   }
 
-  private access(): { readonly key: Buffer; readonly trust: string } {
-    const { key, published } = this.context.live;
-    return { key, trust: published.farm.trust };
-  }
-
-  private save(subjects: readonly Subject[]): void {
+  private save(): void {
     if (!this.hasUnsavedOpenings) return;
-    const entries = subjects.flatMap(({ node: { name } }) => {
-      const opening = this.memories.get(name)?.wasOnIn;
-      return opening === undefined ? [] : [[name, opening] as const];
-    });
-    storeOpenings(this.context.live.directory, Object.fromEntries(entries));
+    const entries = [...this.memories].flatMap(([name, { wasOnIn }]) =>
+      wasOnIn === undefined ? [] : [[name, wasOnIn] as const],
+    );
+    this.effects.write({ wasOnIn: Object.fromEntries(entries), identities: this.identities });
     this.hasUnsavedOpenings = false;
   }
 }

@@ -2,7 +2,8 @@
 //
 // A batch has one place more than nodes have passed, which gives 1, 2, 4, 8 and so on. The next batch begins when no
 // node is restarting any more.
-import { type NodeView, type Rollout, type Situation, type Turn, turnOf } from './rollout.ts';
+import { doubtedNodes, type NodeView, type Rollout, type Situation, type Turn, turnOf } from './rollout.ts';
+import { settleSeconds } from './verdict.ts';
 
 /** A larger batch would only wait in the server's download queue, and take more of the farm out of use. */
 export const maxBatchSize = 32;
@@ -10,24 +11,49 @@ export const maxBatchSize = 32;
 /** A node is given up after this many requests that did not bring it to the version. */
 export const maxMisses = 2;
 
-/** Says where a node stands in a roll-out. A node is `due` if it is up and needs a restart. */
+/** Says where a node stands in a roll-out. A node is `due` if it can be restarted, and `awaited` if it cannot yet. */
 export type Place =
-  | { readonly kind: 'due' | 'coming' | 'off' | 'restarting' | 'passed' | 'failed' }
-  | { readonly kind: 'skipped'; readonly reason: string };
+  | { readonly kind: 'due' | 'off' | 'restarting' | 'passed' | 'failed' }
+  | { readonly kind: 'awaited' | 'skipped'; readonly reason: string };
 
 export function placeOf(rollout: Rollout, view: NodeView): Place {
-  const { step, misses = 0 } = turnOf(rollout, view.name) ?? {};
-  const skipped = (reason: string): Place => ({ kind: 'skipped', reason });
+  const { step } = turnOf(rollout, view.name) ?? {};
   if (step === 'restarting' || step === 'passed' || step === 'failed') return { kind: step };
-  if (rollout.excluded.includes(view.name)) return skipped('it is excluded');
-  if (view.presence === 'up' && view.running === rollout.version) {
-    // Without a boot to compare with, only a node that has no failed unit speaks for the version.
-    const isSound = view.failedUnits.length === 0 && view.trial?.state !== 'pending';
-    return isSound ? { kind: 'passed' } : skipped('it runs this version already');
-  }
-  if (view.exemption !== undefined) return skipped(view.exemption);
-  if (misses >= maxMisses) return skipped(`it did not run this version after ${maxMisses} requests to restart`);
-  return { kind: view.presence === 'up' ? 'due' : view.presence };
+  if (rollout.excluded.includes(view.name)) return { kind: 'skipped', reason: 'it is excluded' };
+  if (!doubtedNodes(rollout).includes(view.name))
+    return placeOnVersion(rollout, view) ?? placeBeforeTurn(rollout, view);
+  const place = placeBeforeTurn(rollout, view);
+  if (place.kind === 'due') return place;
+  const reason = 'reason' in place ? place.reason : 'it is off';
+  return { kind: 'awaited', reason: `it has failed with this version and must try it again, but ${reason}` };
+}
+
+/** Places a node that has got the version without a turn. Returns undefined if the node needs one. */
+function placeOnVersion({ version, base }: Rollout, view: NodeView): Place | undefined {
+  if (view.running !== version || (view.presence !== 'up' && view.presence !== 'stuck')) return undefined;
+  // Without a boot to compare with, only a node that has no failed unit speaks for the version.
+  const isSound = view.presence === 'up' && view.failedUnits.length === 0 && view.trial?.state !== 'pending';
+  if (version === base)
+    return isSound ? { kind: 'passed' } : { kind: 'skipped', reason: 'it runs this version already' };
+  if (view.uptime < settleSeconds) return { kind: 'awaited', reason: 'it has only just booted' };
+  return isSound ? { kind: 'passed' } : undefined;
+}
+
+function placeBeforeTurn(rollout: Rollout, { name, presence, exemption, hindrance }: NodeView): Place {
+  if (exemption !== undefined) return { kind: 'skipped', reason: exemption };
+  if ((turnOf(rollout, name)?.misses ?? 0) >= maxMisses)
+    return { kind: 'skipped', reason: `it did not run this version after ${maxMisses} requests to restart` };
+  if (presence === 'off') return { kind: 'off' };
+  if (presence === 'coming') return { kind: 'awaited', reason: 'it is not up yet' };
+  if (presence === 'unknown') return { kind: 'awaited', reason: 'it does not report, and has not shut down' };
+  return hindrance === undefined ? { kind: 'due' } : { kind: 'awaited', reason: hindrance };
+}
+
+/** Returns the nodes that have failed with the version, and have not passed since. */
+export function openDoubts(rollout: Rollout, nodes: readonly NodeView[]): readonly string[] {
+  return doubtedNodes(rollout).filter(
+    (node) => turnOf(rollout, node)?.step !== 'passed' && nodes.some(({ name }) => name === node),
+  );
 }
 
 export function chooseNodes(rollout: Rollout, { nodes, now }: Situation): { rollout: Rollout; restart: string[] } {
@@ -36,17 +62,19 @@ export function chooseNodes(rollout: Rollout, { nodes, now }: Situation): { roll
   const enter = (node: NodeView, step: Turn['step']): void => {
     const misses = turns.get(node.name)?.misses ?? 0;
     const knownFailures = knownFailuresOf(rollout, node);
-    turns.set(node.name, { node: node.name, step, since: now, misses, knownFailures, failedTrials: 0 });
+    const asked = node.running === rollout.version && { askedAtUptime: node.uptime };
+    turns.set(node.name, { node: node.name, step, since: now, misses, knownFailures, failedTrials: 0, ...asked });
   };
   const size = Math.min(nodes.filter((node) => stepOf(node) === 'passed').length + 1, maxBatchSize);
-  const due = inOrderOfTrying(rollout, nodes);
+  const doubted = openDoubts(rollout, nodes);
+  const due = inOrderOfTrying(rollout, nodes).filter(({ name }) => doubted.length === 0 || doubted.includes(name));
 
   for (const node of nodes.filter((each) => stepOf(each) === 'draining')) {
     const staysDrained = node.presence === 'coming' || (due.includes(node) && isWorthDraining(node));
     if (!staysDrained) enter(node, 'waiting');
   }
 
-  const places = nodes.some((node) => stepOf(node) === 'restarting') ? rollout.openPlaces : size;
+  const places = rollout.turns.some(({ step }) => step === 'restarting') ? rollout.openPlaces : size;
   const idle = due.filter(({ uses }) => uses.length === 0);
   const isReady = (node: NodeView): boolean =>
     node.queue === undefined || (node.queue === 'drained' && stepOf(node) === 'draining');
@@ -73,7 +101,7 @@ function knownFailuresOf(
   { version, base, rejected, blamedUnits }: Rollout,
   { running, failedUnits }: NodeView,
 ): readonly string[] {
-  const runsRejected = running !== undefined && running !== base && rejected.includes(running);
+  const runsRejected = running !== undefined && running !== base && [version, ...rejected].includes(running);
   return runsRejected && version !== base ? failedUnits.filter((unit) => !blamedUnits.includes(unit)) : failedUnits;
 }
 

@@ -6,6 +6,7 @@ import type { DoctorCheck } from '../../feature.ts';
 import { hasTimer } from '../../host/systemd/unit-install.ts';
 import { Images } from '../../image-store/images.ts';
 import { hasRecipe } from '../../image-store/make-image-hint.ts';
+import { storedImages } from '../../image-store/stored-images.ts';
 import { rebuildFinding, rolloutFinding } from './findings.ts';
 import { oldImageFindings } from './old-images.ts';
 import { progressOf } from './progress.ts';
@@ -43,6 +44,11 @@ function rebuildFindings(farm: Farm, now: number): readonly Finding[] {
   if (images.length === 0) return [];
   const rebuilds = readRebuilds(farm.directory);
   const isTimed = hasTimer(farm.directory, 'rebuild');
+  const stored = storedImages(farm.directory);
+  const builtAt = (image: string): number | undefined => {
+    const { versions, current } = stored.find(({ name }) => name === image) ?? {};
+    return versions?.find(({ version }) => version === current)?.built;
+  };
   return images.map((image) => {
     const last = rebuilds.find((each) => each.image === image);
     if (!hasRecipe(farm.directory, image)) {
@@ -51,7 +57,7 @@ function rebuildFindings(farm: Farm, now: number): readonly Finding[] {
       return { check: 'rebuild', state: 'warn', message, hint };
     }
     // An earlier rebuild shows that something else runs the command, such as cron.
-    if (isTimed || last !== undefined) return rebuildFinding(image, last, now, isTimed);
+    if (isTimed || last !== undefined) return rebuildFinding({ image, last, built: builtAt(image), isTimed }, now);
     const message = `farm.yaml asks for a weekly rebuild of image ${image}, but no timer starts it`;
     return { check: 'rebuild', state: 'warn', message, hint: 'as root, run: farm unit --rebuild --install' };
   });

@@ -28,19 +28,33 @@ export function rolloutFinding(progress: Progress, now: number): Finding {
   };
 }
 
-/** `last` is undefined until the first rebuild. Without farm's timer, there is no journal to read. */
-export function rebuildFinding(image: string, last: Rebuild | undefined, now: number, isTimed: boolean): Finding {
+export interface RebuildFacts {
+  readonly image: string;
+  /** Undefined until a rebuild has got as far as its record. */
+  readonly last: Rebuild | undefined;
+  /** The time at which the current version was made. */
+  readonly built: number | undefined;
+  /** False without farm's timer, and then there is no journal to read. */
+  readonly isTimed: boolean;
+}
+
+export function rebuildFinding({ image, last, built, isTimed }: RebuildFacts, now: number): Finding {
   const finding = (state: Finding['state'], message: string, hint?: string): Finding => ({
     check: 'rebuild',
     state,
     message,
     hint,
   });
-  if (last === undefined) return finding('ok', `image ${image} is rebuilt weekly; this has not happened yet`);
-  const date = new Date(last.at).toISOString().slice(0, 10);
   const hint = isTimed
     ? 'find the cause with journalctl -u farm-rebuild, then run: farm rollout rebuild'
     : 'run farm rollout rebuild; to have that done every week, run as root: farm unit --rebuild --install';
+  if (last === undefined) {
+    const days = Math.floor((now - (built ?? now)) / dayMs);
+    return days > overdueDays
+      ? finding('warn', `image ${image} was made ${days} days ago, and no weekly rebuild has finished since`, hint)
+      : finding('ok', `image ${image} is rebuilt weekly; this has not happened yet`);
+  }
+  const date = new Date(last.at).toISOString().slice(0, 10);
   if (last.error !== undefined)
     return finding('warn', `the weekly rebuild of image ${image} failed on ${date}: ${last.error}`, hint);
   const message = `the last weekly rebuild of image ${image} was on ${date}`;

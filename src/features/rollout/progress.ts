@@ -34,18 +34,22 @@ declare module '../../nodes/machines/status.ts' {
   }
 }
 
-/** Without `views`, or once the roll-out has ended, only the nodes that it has restarted are listed. */
+/** Without `views`, or once the roll-out has ended, only the nodes that it has restarted or left out are listed. */
 export function progressOf(rollout: Rollout, current: string | undefined, views?: readonly NodeView[]): Progress {
-  const { version, state, startedAt, failure, cancelReason, turns } = rollout;
+  const { version, state, startedAt, failure, cancelReason, turns, leftOut } = rollout;
   const nodes =
     state === 'running' && views !== undefined
       ? views.map((view) => nodeProgress(rollout, view))
-      : turns.flatMap(recordedProgress);
+      : [...turns.flatMap(recordedProgress), ...leftOut.map(leftOutProgress)];
   return { image: imageOf(version), version, current, state, startedAt, failure, cancelReason, nodes };
 }
 
 function recordedProgress({ node: name, step }: Turn): readonly NodeProgress[] {
   return step === 'waiting' || step === 'draining' ? [] : [{ name, state: step }];
+}
+
+function leftOutProgress({ node: name, reason }: Rollout['leftOut'][number]): NodeProgress {
+  return reason === undefined ? { name, state: 'off' } : { name, state: 'skipped', reason };
 }
 
 function nodeProgress(rollout: Rollout, view: NodeView): NodeProgress {
@@ -54,8 +58,8 @@ function nodeProgress(rollout: Rollout, view: NodeView): NodeProgress {
   switch (place.kind) {
     case 'due':
       return { name, state: 'waiting', reason: waitingReason(view, turnOf(rollout, name)) };
-    case 'coming':
-      return { name, state: 'waiting', reason: 'it is not up yet' };
+    case 'awaited':
+      return { name, state: 'waiting', reason: place.reason };
     case 'restarting':
       return { name, state: 'restarting', reason: restartingReason(rollout, view) };
     case 'skipped':
@@ -70,8 +74,9 @@ function waitingReason({ uses }: NodeView, turn: Turn | undefined): string | und
   return turn?.step === 'draining' ? 'Slurm must drain it first' : undefined;
 }
 
-function restartingReason({ version }: Rollout, { presence, running, trial }: NodeView): string | undefined {
-  if (presence === 'up' && running === version) return 'it is up, and farm watches its units for a minute';
+function restartingReason(rollout: Rollout, { name, presence, running, trial }: NodeView): string | undefined {
+  const isNewBoot = running === rollout.version && turnOf(rollout, name)?.askedAtUptime === undefined;
+  if (presence === 'up' && isNewBoot) return 'it is up, and farm watches its units for a minute';
   const lastFailure = trial?.state === 'pending' ? trial.failures.at(-1) : undefined;
   return lastFailure === undefined ? undefined : `it tries again after a failed boot: ${lastFailure}`;
 }

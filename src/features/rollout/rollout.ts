@@ -1,15 +1,15 @@
 // The record of a roll-out, as it is stored, and the facts about nodes from which the rules decide.
 import * as z from 'zod';
 import type { ImageVersion } from '../../image-store/images.ts';
-import type { TrialOutcome } from '../../nodes/images/boot-versions.ts';
+import type { TrialOutcome } from '../../nodes/images/next-boot.ts';
 
 export const versionSchema = z.string().regex(/^[a-z0-9][a-z0-9._-]*\/[0-9a-f]{12}$/);
 
-/** A node's part in a roll-out. A node gets one when it is first chosen. Times are in milliseconds since the epoch. */
+/** A node's part in a roll-out. A node gets one when it is first chosen. */
 const turnSchema = z.object({
   node: z.string(),
   step: z.enum(['waiting', 'draining', 'restarting', 'passed', 'failed']),
-  /** The start of this step, or of the node's latest try to boot the version. */
+  /** The start of this step, or of the node's latest try to boot the version, on the steady clock. */
   since: z.number(),
   /** The number of requests to restart after which the node did not run the version. */
   misses: z.number(),
@@ -19,6 +19,8 @@ const turnSchema = z.object({
   failedTrials: z.number(),
   /** The node's uptime, in seconds, when it was first seen up on the version. */
   upAtUptime: z.number().optional(),
+  /** The uptime of a node that ran the version already when it was asked to restart, until its next boot is seen. */
+  askedAtUptime: z.number().optional(),
 });
 export type Turn = Readonly<z.infer<typeof turnSchema>>;
 
@@ -50,6 +52,18 @@ export const rolloutSchema = z.object({
   rejected: z.array(versionSchema).readonly().default([]),
   /** The units whose failure has stopped this roll-out or an earlier one, the latest first. */
   blamedUnits: z.array(z.string()).readonly().default([]),
+  /** The nodes on which earlier roll-outs have stopped, with their versions. Each must pass before that version goes on. */
+  doubts: z
+    .array(z.object({ node: z.string(), version: versionSchema }))
+    .readonly()
+    .default([]),
+  /** The nodes that did not run the version when the roll-out was done. Those that were off have no reason. */
+  leftOut: z
+    .array(z.object({ node: z.string(), reason: z.string().optional() }))
+    .readonly()
+    .default([]),
+  /** The identities by which the names in this record follow a rename. */
+  identities: z.record(z.string(), z.string()).readonly().default({}),
   failure: failureSchema.optional(),
   cancelReason: z.string().optional(),
 });
@@ -59,11 +73,14 @@ export type Rollout = Readonly<z.infer<typeof rolloutSchema>>;
 export interface NodeView {
   readonly name: string;
   readonly profile: string;
-  /** `coming` means that the node is likely to be up soon: it is booting, or has only just fallen silent. */
-  readonly presence: 'up' | 'coming' | 'off';
+  /**
+   * A node is `off` only if it has said so, or has never booted. `coming` means that it is booting, `stuck` that its agent
+   * reports a boot that does not finish, and `unknown` that it is not heard.
+   */
+  readonly presence: 'up' | 'stuck' | 'coming' | 'unknown' | 'off';
   /** The node's stage in `farm status`. */
   readonly stage: string;
-  /** The next three fields are from the agent's report, and only valid while the node is up. */
+  /** The next three fields are from the agent's report, and only valid while the node is up or stuck. */
   readonly running: ImageVersion | undefined;
   readonly uptime: number;
   readonly failedUnits: readonly string[];
@@ -71,6 +88,8 @@ export interface NodeView {
   readonly uses: readonly string[];
   /** Says why a roll-out cannot restart this node, however long it waits. */
   readonly exemption: string | undefined;
+  /** Says why the node cannot restart for now, although it may be idle. */
+  readonly hindrance: string | undefined;
   /** Set if Slurm may start jobs on the node. `drained` means that it has none, and starts none. */
   readonly queue: 'open' | 'drained' | undefined;
   /** The node's trial of the version that is rolled out. */
@@ -79,13 +98,16 @@ export interface NodeView {
 
 /** All that the rules know of the farm at one moment. */
 export interface Situation {
+  /** The time on the steady clock, as is `servingSince`. */
   readonly now: number;
+  /** The time since the roll-out has begun. */
+  readonly ageMs: number;
   /** The start of this server. The time before it does not count against any node. */
   readonly servingSince: number;
   readonly current: ImageVersion | undefined;
   /** False if the version that is rolled out has been removed. */
   readonly isStored: boolean;
-  /** The nodes whose profile names the image, in the order in which they should be tried. */
+  /** The nodes of the image, in the order in which they should be tried. */
   readonly nodes: readonly NodeView[];
 }
 
@@ -95,6 +117,12 @@ const turnIndexes = new WeakMap<Rollout['turns'], ReadonlyMap<string, Turn>>();
 export function turnOf({ turns }: Rollout, node: string): Turn | undefined {
   const index = turnIndexes.getOrInsertComputed(turns, () => new Map(turns.map((turn) => [turn.node, turn])));
   return index.get(node);
+}
+
+/** Returns the nodes that have failed with the version, and must pass before another node gets it. */
+export function doubtedNodes({ version, base, doubts, excluded }: Rollout): readonly string[] {
+  if (version === base) return [];
+  return doubts.flatMap((doubt) => (doubt.version === version && !excluded.includes(doubt.node) ? doubt.node : []));
 }
 
 export function imageOf(version: ImageVersion): string {

@@ -6,17 +6,19 @@
 // 1. End the roll-out if somebody has changed the image behind its back.
 // 2. Judge the nodes that are restarting (verdict.ts), and stop at the first failure.
 // 3. Choose the nodes that Slurm drains, and those that restart (batches.ts).
-// 4. Make the version current, and finish, once no running node is left.
+// 4. Make the version current, and finish, once no node is left that runs, or may run.
 import type { ImageVersion } from '../../image-store/images.ts';
-import { chooseNodes, placeOf } from './batches.ts';
+import { followRenames, type Identities } from '../../nodes/machines/renames.ts';
+import { chooseNodes, openDoubts, placeOf } from './batches.ts';
 import { type Failure, type NodeView, type Rollout, type Situation, type Turn, turnOf } from './rollout.ts';
-import { fallbackFailure, judge, type Verdict } from './verdict.ts';
+import { fallbackFailure, judge, missMs, type Verdict } from './verdict.ts';
 
 /** After this time, a minority of nodes that is always in use no longer keeps security updates from the others. */
 export const holdBackMs = 24 * 3_600_000;
 
 const maxRejected = 10;
 const maxBlamedUnits = 100;
+const maxDoubts = 100;
 
 export interface Decision {
   readonly rollout: Rollout;
@@ -51,6 +53,46 @@ export function begin({ version, current, excluded, now }: StartOptions, previou
     kept,
     rejected,
     blamedUnits,
+    doubts: previous === undefined ? [] : doubtsAfter(previous),
+    leftOut: [],
+    identities: previous?.identities ?? {},
+  };
+}
+
+/** Returns the failures that a roll-out leaves to the next ones: its own, and those that it has not cleared. */
+function doubtsAfter(rollout: Rollout): Rollout['doubts'] {
+  const { version, turns, doubts } = rollout;
+  const failed = turns.flatMap(({ node, step }) => (step === 'failed' ? { node, version } : []));
+  const isDecided = (node: string): boolean => ['passed', 'failed'].includes(turnOf(rollout, node)?.step ?? '');
+  return [...failed, ...doubts.filter((doubt) => doubt.version !== version || !isDecided(doubt.node))].slice(
+    0,
+    maxDoubts,
+  );
+}
+
+/** Returns the roll-out with the names that its nodes have in farm.yaml now. */
+export function withNames(rollout: Rollout, present: Identities): Rollout {
+  const newName = followRenames(rollout.identities, present);
+  const renamed = <Item extends { readonly node: string }>(items: readonly Item[]): readonly Item[] =>
+    items.flatMap((item) => {
+      const node = newName(item.node);
+      return node === undefined ? [] : { ...item, node };
+    });
+  const { failure } = rollout;
+  const [newFailure] = renamed(failure === undefined ? [] : [failure]);
+  const absent = Object.entries(rollout.identities).filter(([name]) => newName(name) === name);
+  return {
+    ...rollout,
+    turns: renamed(rollout.turns),
+    excluded: rollout.excluded.flatMap((name) => newName(name) ?? []),
+    kept: renamed(rollout.kept),
+    doubts: renamed(rollout.doubts),
+    leftOut: renamed(rollout.leftOut),
+    identities: { ...Object.fromEntries(absent), ...present },
+    ...(failure &&
+      newFailure && {
+        failure: { ...newFailure, message: newFailure.node + failure.message.slice(failure.node.length) },
+      }),
   };
 }
 
@@ -113,14 +155,24 @@ export function advance(before: Rollout, situation: Situation): Decision {
   const { rollout, restart } = chooseNodes(judged, situation);
   const places = situation.nodes.map((node) => placeOf(rollout, node));
   const count = (...kinds: readonly string[]): number => places.filter(({ kind }) => kinds.includes(kind)).length;
-  const waiting = count('due', 'coming');
-  const isQuiet = count('restarting') === 0;
+  const waiting = count('due', 'awaited');
+  const isQuiet = rollout.turns.every(({ step }) => step !== 'restarting');
   if (rollout.version === situation.current)
-    return isQuiet && waiting === 0 ? only({ ...rollout, state: 'done' }) : { rollout, restart, makeCurrent: false };
+    return isQuiet && waiting === 0 ? only(finish(rollout, situation)) : { rollout, restart, makeCurrent: false };
 
   const passed = count('passed');
-  const hasWaitedEnough = passed > waiting && situation.now - rollout.startedAt >= holdBackMs;
-  return { rollout, restart, makeCurrent: isQuiet && passed > 0 && (waiting === 0 || hasWaitedEnough) };
+  const hasWaitedEnough = passed > waiting && situation.ageMs >= holdBackMs;
+  const isProven = passed > 0 && openDoubts(rollout, situation.nodes).length === 0;
+  return { rollout, restart, makeCurrent: isQuiet && isProven && (waiting === 0 || hasWaitedEnough) };
+}
+
+function finish(rollout: Rollout, { nodes }: Situation): Rollout {
+  const leftOut = nodes.flatMap((view) => {
+    const place = placeOf(rollout, view);
+    if (place.kind === 'off') return { node: view.name };
+    return place.kind === 'skipped' ? { node: view.name, reason: place.reason } : [];
+  });
+  return { ...rollout, state: 'done', leftOut };
 }
 
 /** A plain `farm image build`, `use` or `rollback` keeps its meaning, and so overrules the roll-out. */
@@ -134,10 +186,9 @@ function followImage(rollout: Rollout, { current, isStored }: Situation): Rollou
 function judgeNodes(rollout: Rollout, situation: Situation): Rollout {
   if (rollout.state !== 'running') return rollout;
   const views = new Map(situation.nodes.map((node) => [node.name, node]));
-  const verdicts = rollout.turns.flatMap((turn): Verdict | Verdict[] => {
+  const verdicts = rollout.turns.map((turn): Verdict => {
     const view = views.get(turn.node);
-    // The node has left the farm, or has got another image.
-    if (view === undefined) return [];
+    if (view === undefined) return { turn: whileAbsent(turn, situation), failure: undefined };
     return turn.step === 'restarting' ? judge(turn, view, rollout.version, situation) : { turn, failure: undefined };
   });
   const turns = verdicts.map(({ turn }) => turn);
@@ -145,6 +196,12 @@ function judgeNodes(rollout: Rollout, situation: Situation): Rollout {
   if (failure === undefined) return { ...rollout, turns };
   const blamed = new Set([...verdicts.flatMap(({ units = [] }) => units), ...rollout.blamedUnits]);
   return { ...rollout, turns, state: 'stopped', failure, blamedUnits: [...blamed].slice(0, maxBlamedUnits) };
+}
+
+/** A node that has left the farm or got another image keeps its turn, since that may be a typo, but soon frees its place. */
+function whileAbsent(turn: Turn, { now, servingSince }: Situation): Turn {
+  const isOverdue = turn.step === 'restarting' && now - Math.max(turn.since, servingSince) > missMs;
+  return isOverdue || turn.step === 'draining' ? { ...turn, step: 'waiting' } : turn;
 }
 
 /** A version that is current also reaches nodes that merely boot, and their failures count too. */

@@ -4,6 +4,7 @@ import { readJson } from '../../base/json/read.ts';
 import type { HttpResponse } from '../../boot/http/responses.ts';
 import type { FarmStatus } from '../../nodes/machines/status.ts';
 import type { FeatureServer, ServerContext } from '../../server/feature-server.ts';
+import { effectsOn } from './effects.ts';
 import { rolloutFinding } from './findings.ts';
 import { readRequest, refusedStatus, rolloutsPath } from './requests.ts';
 import { RolloutRunner } from './runner.ts';
@@ -11,7 +12,7 @@ import { check, summaryOf } from './text.ts';
 
 export const server: FeatureServer = {
   open(context) {
-    const runner = new RolloutRunner(context);
+    const runner = new RolloutRunner(context, effectsOn(context.live));
     return {
       versions: { assign: (node, current) => runner.assign(node, current) },
       async start() {

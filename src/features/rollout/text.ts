@@ -12,13 +12,15 @@ export interface Summary {
 export const check = 'roll-out';
 
 export function summaryOf(progress: Progress): Summary {
-  const { image, version, current, state, failure, cancelReason } = progress;
+  const { image, version, current, state, failure, cancelReason, nodes } = progress;
   const subject = `the roll-out of ${version}`;
   switch (state) {
     case 'running':
       return runningSummary(progress);
-    case 'done':
-      return { message: `${subject} is done` };
+    case 'done': {
+      const leftOut = foldNames(nodes.flatMap((node) => (node.state === 'passed' ? [] : node.name)));
+      return { message: `${subject} is done`, ...(leftOut !== '' && { hint: `it has left out ${leftOut}` }) };
+    }
     case 'cancelled':
       return { message: `${subject} was cancelled: ${cancelReason}` };
     case 'stopped': {
@@ -32,13 +34,12 @@ export function summaryOf(progress: Progress): Summary {
   }
 }
 
-function runningSummary({ version, current, nodes, obstacle }: Progress): Summary {
+function runningSummary({ version, nodes, obstacle }: Progress): Summary {
   const subject = `the roll-out of ${version}`;
   const count = (state: NodeProgress['state']): number => nodes.filter((node) => node.state === state).length;
   const all = count('passed') + count('restarting') + count('waiting');
   const use = `to make the version current at once, run: farm image use ${version}`;
-  if (obstacle !== undefined)
-    return { message: `${subject} cannot go on: ${obstacle}`, ...(version !== current && { hint: use }) };
+  if (obstacle !== undefined) return { message: `${subject} cannot go on: ${obstacle}` };
   if (all === 0)
     return { message: `${subject} waits for a node that can try it`, hint: `switch on or restart a node; ${use}` };
   return { message: `${subject} is running: ${count('passed')} of ${all} running nodes have passed` };

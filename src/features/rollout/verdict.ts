@@ -6,7 +6,7 @@ import type { Failure, NodeView, Situation, Turn } from './rollout.ts';
 export const settleSeconds = 60;
 
 /** A node that is up on another version after this time has not got the request, or does not boot what farm chooses. */
-const missMs = 3 * 60_000;
+export const missMs = 3 * 60_000;
 
 /** The limit for one try to boot, unless the node's trial needs a higher one. */
 export const lostMs = 30 * 60_000;
@@ -23,7 +23,7 @@ export interface Verdict {
 
 export function judge(before: Turn, view: NodeView, version: ImageVersion, situation: Situation): Verdict {
   const { now, servingSince } = situation;
-  const turn = withTrials(before, view, now);
+  const turn = withBoot(withTrials(before, view, now), view);
   const become = (changes: Partial<Turn>): Verdict => ({ turn: { ...turn, ...changes }, failure: undefined });
   const fail = (failure: Failure): Verdict => ({ turn: { ...turn, step: 'failed' }, failure });
   const miss = (): Verdict => become({ step: 'waiting', misses: turn.misses + 1 });
@@ -34,7 +34,7 @@ export function judge(before: Turn, view: NodeView, version: ImageVersion, situa
   const fallback = fallbackFailure(view);
   if (fallback !== undefined) return fail(fallback);
 
-  if (view.presence === 'up' && view.running !== version) return waitedMs > missMs ? miss() : become({});
+  if (reportsFormerBoot(turn, view, version)) return waitedMs > missMs ? miss() : become({});
 
   if (view.presence === 'up') {
     const units = view.failedUnits.filter((unit) => !turn.knownFailures.includes(unit) && !transientUnit.test(unit));
@@ -61,6 +61,17 @@ export function judge(before: Turn, view: NodeView, version: ImageVersion, situa
 /** The limit is well above a trial's deadline, so that a slow machine can pass, and a fallback is reported as one. */
 function limitOf({ trial }: NodeView): number {
   return trial?.state === 'pending' ? Math.max(lostMs, 3 * trial.deadlineSeconds * 1000) : lostMs;
+}
+
+function reportsFormerBoot({ askedAtUptime }: Turn, { presence, running }: NodeView, version: ImageVersion): boolean {
+  return (presence === 'up' || presence === 'stuck') && (running !== version || askedAtUptime !== undefined);
+}
+
+/** Notes that the boot in which the node was asked to restart is over. Only a later one is evidence. */
+function withBoot(turn: Turn, { stage, uptime }: NodeView): Turn {
+  const { askedAtUptime, ...rest } = turn;
+  if (askedAtUptime === undefined) return turn;
+  return uptime < askedAtUptime || stage === 'kernel' || stage === 'root' ? rest : turn;
 }
 
 /** Each failed trial is followed by another, which gets the full time. */

@@ -1,29 +1,38 @@
 // Turns a node's status into the facts that the rules need. Pure.
 import type { BootAction } from '../../boot/plan.ts';
-import type { TrialOutcome } from '../../nodes/images/boot-versions.ts';
+import type { TrialOutcome } from '../../nodes/images/next-boot.ts';
 import type { NodeStatus } from '../../nodes/machines/status-response.ts';
 import { usesOf } from '../../nodes/machines/use.ts';
-import type { NodeView, Situation } from './rollout.ts';
+import type { NodeView } from './rollout.ts';
 
-/** A roll-out waits this long for a node that has begun to boot. A stuck boot must not hold it up for ever. */
+/** A boot that takes longer than this is stuck. */
 const bootingMs = 5 * 60_000;
 
 /** An agent whose root is on NFS may need this long to report again after a restart of the server. */
-const silenceMs = 2 * 60_000;
+const reconnectMs = 2 * 60_000;
+
+/** A node that has not been heard for this long is left out by name, so that a broken PC holds up no roll-out for ever. */
+const goneMs = 24 * 3_600_000;
 
 export interface NodeFacts {
   readonly status: NodeStatus;
   readonly profile: string;
   readonly action: BootAction;
   readonly trial: TrialOutcome | undefined;
+  /** The image that farm.yaml names for the node, if that is not built. */
+  readonly missingImage?: string | undefined;
 }
 
-type Times = Pick<Situation, 'now' | 'servingSince'>;
+interface Times {
+  /** The wall-clock time, which the status's times follow. */
+  readonly now: number;
+  /** The time since the start of the server. */
+  readonly servingMs: number;
+}
 
-export function viewOf({ status, profile, action, trial }: NodeFacts, times: Times): NodeView {
+export function viewOf({ status, profile, action, trial, missingImage }: NodeFacts, times: Times): NodeView {
   const { name, stage, agent, queue } = status;
   const presence = presenceOf(status, times);
-  const uses = usesOf(status);
   return {
     name,
     profile,
@@ -32,40 +41,45 @@ export function viewOf({ status, profile, action, trial }: NodeFacts, times: Tim
     running: agent?.image,
     uptime: agent?.uptime ?? 0,
     failedUnits: agent?.failedUnits ?? [],
-    uses,
-    exemption: exemptionOf(status, presence, action),
+    uses: usesOf(status),
+    // A restart would start the node's own system, or even reinstall it.
+    exemption: action === 'default' ? exemptionOf(status, presence, times) : `its boot action is ${action}`,
+    hindrance: missingImage === undefined ? undefined : `its image ${missingImage} is not built`,
     queue,
     trial,
   };
 }
 
-function presenceOf(status: NodeStatus, { now, servingSince }: Times): NodeView['presence'] {
-  const { stage, agent, since = 0, lastSeen = 0 } = status;
-  const comingUntil = (time: number): NodeView['presence'] => (now < time ? 'coming' : 'off');
+function presenceOf({ stage, agent, since = 0 }: NodeStatus, { now }: Times): NodeView['presence'] {
+  const isRecent = now - since < bootingMs;
   switch (stage) {
-    case 'up':
-      // The server remembers stages across its restarts, but not reports.
-      if (agent === undefined) return comingUntil(servingSince + silenceMs);
-      return agent.system === 'stopping' ? 'coming' : 'up';
-    case 'silent':
-      return comingUntil(Math.max(lastSeen, servingSince) + silenceMs);
-    case 'kernel':
-    case 'root':
-    case 'agent':
-      return comingUntil(since + bootingMs);
-    default:
+    case 'off':
+    case 'leaving':
       return 'off';
+    case 'up':
+    case 'agent':
+      // The server remembers stages across its restarts, but not reports.
+      if (agent === undefined) return 'unknown';
+      if (agent.system === 'stopping') return 'coming';
+      if (stage === 'up') return 'up';
+      return isRecent ? 'coming' : 'stuck';
+    case 'silent':
+      return 'unknown';
+    default:
+      return isRecent ? 'coming' : 'unknown';
   }
 }
 
 function exemptionOf(
-  { stage, agent }: NodeStatus,
+  { stage, agent, lastSeen = 0 }: NodeStatus,
   presence: NodeView['presence'],
-  action: BootAction,
+  { now, servingMs }: Times,
 ): string | undefined {
-  // A restart would start the node's own system, or even reinstall it.
-  if (action !== 'default') return `its boot action is ${action}`;
-  if (stage === 'up' && presence === 'off') return 'it has no agent';
-  if (presence !== 'up') return undefined;
-  return agent?.image === undefined ? 'it does not report which version it runs' : undefined;
+  if (presence === 'up' || presence === 'stuck')
+    return agent?.image === undefined ? 'it does not report which version it runs' : undefined;
+  if (presence !== 'unknown' || servingMs < reconnectMs) return undefined;
+  if (stage === 'up') return 'it has no agent';
+  // Such a PC runs no version: it has gone on to its own disk, or waits for somebody.
+  if (['dhcp', 'loader', 'menu', 'failed'].includes(stage)) return `its last boot has ended at the stage ${stage}`;
+  return now - lastSeen < goneMs ? undefined : 'it has not been heard for a day';
 }

@@ -7,6 +7,7 @@ import { unlessMissing } from '../../base/disk/async-fs.ts';
 import { readJson } from '../../base/json/read.ts';
 import { listParser, text } from '../../base/json/schemas.ts';
 import { expandNames } from '../../config/host-range.ts';
+import { powerHolder } from '../../nodes/images/next-boot.ts';
 import { isReporting } from '../../nodes/machines/status.ts';
 import type { NodeStatus } from '../../nodes/machines/status-response.ts';
 import { usesOf } from '../../nodes/machines/use.ts';
@@ -19,9 +20,10 @@ export interface BatchPowerRequest {
 
 /** Returns true if the node is reserved, within its opening hours, or in use in a way that Slurm cannot see. */
 export function mustStayOn(status: NodeStatus): boolean {
-  if (status.reserved !== undefined) return true;
+  const holder = powerHolder(status);
+  if (holder === 'reservation') return true;
   const isUsed = usesOf(status).some((use) => use !== 'batch-job');
-  return isReporting(status) && (isUsed || status.keptOn === true);
+  return isReporting(status) && (isUsed || holder === 'open-room');
 }
 
 const parseMembers = listParser(() => text);

@@ -1,28 +1,15 @@
-// Decides which version of its image a node boots. That is the image's current version, unless a feature overrides it:
-//
-//   current version -> `assign` (a roll-out holds the node back) -> `fallBack` (that version has failed on the node)
+// Gathers the features' facts about a node's versions, from which next-boot.ts decides.
 //
 // Features keep their choices on disk, and name the versions with `HeldVersion`, so that `farm image gc` keeps them.
 import type { Node } from '../../config/farm.ts';
 import type { Images, ImageVersion } from '../../image-store/images.ts';
-
-/** The result so far of a node's first boots of a version. */
-export type TrialOutcome =
-  /**
-   * The node has not been up on the version yet, and its next boot tries it. `failures` says how each try failed, and
-   * `deadlineSeconds` how long a try may take once the node has its root.
-   */
-  | { readonly state: 'pending'; readonly failures: readonly string[]; readonly deadlineSeconds: number }
-  | { readonly state: 'passed' }
-  /** The version has failed too often, so the node boots `fallback` instead. */
-  | { readonly state: 'fell-back'; readonly failures: readonly string[]; readonly fallback: ImageVersion };
+import type { NextBoot } from '../machines/status-response.ts';
+import { type Assignment, type BootCircumstances, nextBoot, type TrialOutcome } from './next-boot.ts';
 
 /** A feature's say in the version that a node boots. The methods run for each DHCP request, and must be quick. */
 export interface VersionPolicy {
   /** Returns the version that the node is meant to boot, if that is not the `current` one of its image. */
-  assign?(node: Node, current: ImageVersion): ImageVersion | undefined;
-  /** Returns the version that the node boots because the `assigned` one has failed on it. */
-  fallBack?(node: Node, assigned: ImageVersion): ImageVersion | undefined;
+  assign?(node: Node, current: ImageVersion): Assignment | undefined;
   /** Returns undefined if the version is not on trial on this node, and the node has not been up on it either. */
   trialOf?(node: Node, version: ImageVersion): TrialOutcome | undefined;
   /** Forgets the failures of a version, so that nodes try it again. */
@@ -51,18 +38,25 @@ export class BootVersions {
     this.policies = policies;
   }
 
-  /** Returns the version that the node is meant to boot; undefined if its image is not built. */
-  assigned(node: Node): ImageVersion | undefined {
-    const current = this.images.current(node.profile.image);
-    if (current === undefined) return undefined;
-    return this.firstStored((policy) => policy.assign?.(node, current)) ?? current;
+  nextBoot(node: Node, circumstances: BootCircumstances = {}): NextBoot {
+    const { image } = node.profile;
+    const current = this.images.current(image);
+    const assignments =
+      current === undefined ? [] : this.policies().flatMap((policy) => policy.assign?.(node, current) ?? []);
+    // A version may have been removed with `--force`, and no node could boot it.
+    const assignment = assignments.find(({ version }) => this.images.exists(version));
+    return nextBoot({
+      ...circumstances,
+      image,
+      current,
+      assignment,
+      trialOf: (version) => this.trialOf(node, version),
+    });
   }
 
   /** Returns the version that the node gets if it boots now; undefined if its image is not built. */
   next(node: Node): ImageVersion | undefined {
-    const assigned = this.assigned(node);
-    if (assigned === undefined) return undefined;
-    return this.firstStored((policy) => policy.fallBack?.(node, assigned)) ?? assigned;
+    return this.nextBoot(node).version;
   }
 
   trialOf(node: Node, version: ImageVersion): TrialOutcome | undefined {
@@ -75,12 +69,5 @@ export class BootVersions {
 
   kernelArgs(node: Node, version: ImageVersion): readonly string[] {
     return this.policies().flatMap((policy) => policy.kernelArgs?.(node, version) ?? []);
-  }
-
-  /** Skips a version that was removed with `--force`, since no node could boot it. */
-  private firstStored(choose: (policy: VersionPolicy) => ImageVersion | undefined): ImageVersion | undefined {
-    return this.policies()
-      .map(choose)
-      .find((version) => version !== undefined && this.images.exists(version));
   }
 }

@@ -2,6 +2,7 @@
 import * as z from 'zod/mini';
 import {
   anyList,
+  anyText,
   flag,
   integer,
   nonNegative,
@@ -68,11 +69,22 @@ export const disruptionCheck = 'running nodes';
 export const unknownClientCheck = 'unknown PCs';
 
 const readReservation = objectParser(() => ({
-  /** The start also identifies the reservation. */
+  /** The start, on the server's steady clock. It also identifies the reservation. */
   since: nonNegative,
   /** Completes "the node", as in `restarts with a new image`. */
   reason: text,
 }));
+
+const readNextBoot = objectParser(() => ({
+  /** `default`, or the boot action that takes the place of a normal boot. */
+  action: text,
+  /** Absent if the node's image is not built. */
+  version: optional(text),
+  isTrial: flag,
+  /** Clauses for people. The first one says why the node gets this version or action. */
+  why: anyList(anyText),
+}));
+export type NextBoot = ReturnType<typeof readNextBoot>;
 
 /** The status of one node. Times are in milliseconds since the epoch. */
 const readNode = objectParser(() => ({
@@ -94,11 +106,13 @@ const readNode = objectParser(() => ({
   agent: optional(readAgent.schema),
   /** The version that the node would boot now, if it runs another. */
   nextImage: optional(text),
+  /** Absent if no server runs. */
+  nextBoot: optional(readNextBoot.schema),
   /** Set while a feature needs the node for itself. It then gets no batch jobs, and is not switched off. */
   reserved: optional(readReservation.schema),
   /** Set if the farm has a batch queue. `drained` means that a reserved node has no job, and gets none. */
   queue: optional(z.enum(['open', 'drained'])),
-  /** True while the node is to stay on even if it is idle, as within its opening hours. */
+  /** True within the node's opening hours, when it stays on even if it is idle, and false outside them. */
   keptOn: optional(flag),
   /** True if the batch queue switches the node off when it is idle, so that nothing else should. */
   sleepsByQueue: optional(flag),

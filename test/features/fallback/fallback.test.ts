@@ -115,6 +115,49 @@ describe('a boot is a trial', () => {
   });
 });
 
+describe("a node's good version", () => {
+  it.each([
+    ['a typo in the name of its image', '', 'smal'],
+    ['a while with `fallback: false`', 'fallback: false', 'small'],
+  ])('outlives %s', async (_, settings, image) => {
+    const { farm, good } = await updatedFarm();
+    farm.configure(settings, image);
+    await farm.restart();
+    farm.configure('');
+    await farm.restart();
+    await failTwice(farm);
+    expect([await nextVersion(farm), heldVersions(farm.directory)]).toMatchObject([good, [{ version: good }]]);
+  });
+
+  it('follows a rename, as its failures do', async () => {
+    const { farm, good } = await updatedFarm();
+    await failTwice(farm);
+    farm.configure('', 'small', 'desk1');
+    await farm.restart();
+    expect([await nextVersion(farm), farm.problems()]).toEqual([good, [expect.stringContaining('twice on desk1')]]);
+  });
+});
+
+it('a fallback names the command that undoes a revert which the failed trial has carried out', async () => {
+  const { farm } = await updatedFarm();
+  farm.hasWaitingRevert = true;
+  const boot = await Boot.load(farm);
+  boot.registerKey();
+  await boot.signed('/stage', 'initramfs', 'address 10.11.0.10 on eth0');
+  farm.hasWaitingRevert = false;
+  await failTwice(farm);
+  expect(farm.problems()).toEqual([expect.stringContaining('run: farm private undo n1')]);
+});
+
+it('a trial that falls silent is shown once the PC should have restarted by itself', async () => {
+  const { farm, next } = await updatedFarm();
+  await Boot.start(farm);
+  farm.pass(ownRestart);
+  expect(farm.problems()).toEqual([]);
+  farm.pass(deadline);
+  expect(farm.problems()).toEqual([expect.stringContaining(`n1 fell silent in a trial of ${next}`)]);
+});
+
 describe('a node falls back after two boots', () => {
   it('that report a failure, also across restarts of the server', async () => {
     const { farm, good, next } = await updatedFarm();
@@ -248,6 +291,12 @@ describe('a desktop', () => {
     expect(await (await Boot.start(farm)).keepCalling(deadline, 'root', broken)).toBe('reset');
     expect(farm.problems()[0]).toContain('it had no login screen after 10m (failed: lightdm.service)');
     expect(await (await Boot.start(farm)).keepCalling(10, 'root', { loginScreen: 'shown' })).toBe('end');
+  });
+
+  it('does not pass with a version that has lost its display manager', async () => {
+    const { farm } = await updatedFarm('', { loginScreen: 'shown' });
+    expect(await (await Boot.start(farm)).keepCalling(deadline, 'root', {})).toBe('reset');
+    expect(farm.problems()[0]).toContain('it starts no display manager');
   });
 
   it('that had no login screen on its good version needs none', async () => {

@@ -25,6 +25,7 @@ export class TrialFarm {
   now = Date.UTC(2026, 0, 1);
   /** The addresses whose downloads wait in the queue. */
   waiting: readonly Ipv4[] = [];
+  hasWaitingRevert = false;
   wiring: Wiring;
   private versions = 0;
 
@@ -35,12 +36,12 @@ export class TrialFarm {
     onTestFinished(() => this.close());
   }
 
-  configure(settings: string, image = 'small'): void {
+  configure(settings: string, image = 'small', name = 'n1'): void {
     const lines = [
       'name: lab',
       'networks: { main: { interface: eth1, address: 10.11.0.1/24 } }',
       `profiles: { default: { image: ${image} } }`,
-      'nodes: { n1: { id: 1, mac: "52:54:00:00:00:01", ip: 10.11.0.10 } }',
+      `nodes: { ${name}: { id: 1, mac: "52:54:00:00:00:01", ip: 10.11.0.10 } }`,
     ];
     writeFileSync(join(this.directory, 'farm.yaml'), openUnlessStated(`${[...lines, settings].join('\n')}\n`));
   }
@@ -77,7 +78,16 @@ export class TrialFarm {
     const wiring = new Wiring({
       directory: this.directory,
       only: ['dhcp', 'tftp', 'http'],
-      features: [{ open: (context) => server.open?.({ ...context, waitingClients: () => this.waiting }) ?? {} }],
+      features: [
+        {
+          open: (context) =>
+            server.open?.({
+              ...context,
+              waitingClients: () => this.waiting,
+              hasWaitingRevert: () => this.hasWaitingRevert,
+            }) ?? {},
+        },
+      ],
       builtinOverlays: [],
       programFiles: [],
       kernelArgs: [],
@@ -120,7 +130,7 @@ export class Boot {
     const { bootTracker } = farm.wiring.state;
     bootTracker.sessions.begin(boot.node);
     bootTracker.reached(boot.node.address, 'dhcp', 'PXE ROM');
-    boot.menu = await boot.request('/boot/n1.ipxe');
+    boot.menu = await boot.request(`/boot/${boot.node.name}.ipxe`);
     boot.version = /farm\.root=[\d.]+:\/([\w/-]+)/.exec(boot.menu)?.[1] ?? '';
     await boot.request(`/images/${boot.version}/initramfs`);
     return boot;

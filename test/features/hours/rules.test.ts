@@ -1,7 +1,13 @@
 // Takes one PC through its days on a virtual clock, and tests when it is woken and switched off.
 import { expect, it } from 'vitest';
 import { hoursProblems } from '../../../src/features/hours/problems.ts';
-import { hasFailedToWake, type NodeMemory, nextStep, openingSoonMs } from '../../../src/features/hours/rules.ts';
+import {
+  hasFailedToWake,
+  ignoresOrders,
+  type NodeMemory,
+  nextStep,
+  openingSoonMs,
+} from '../../../src/features/hours/rules.ts';
 import { formatWallTime, openingAt, parseHours, wallTime } from '../../../src/features/hours/schedule.ts';
 import type { AgentSummary, NodeStatus } from '../../../src/nodes/machines/status-response.ts';
 
@@ -14,13 +20,15 @@ class Room {
   stage: NodeStatus['stage'] = 'leaving';
   uses: readonly string[] | undefined = [];
   wakes = true;
+  goesOff = true;
+  schedule = schedule;
   bootsFarm = true;
   alwaysOn = false;
   extra: Partial<NodeStatus> = {};
   private memory: NodeMemory = {};
   private wall = 0;
   private now = 0;
-  private lastSeen = 0;
+  private lastSeen = Number.NEGATIVE_INFINITY;
 
   constructor(time: string, changes: Partial<Room> = {}) {
     Object.assign(this, changes).jumpTo(time);
@@ -28,6 +36,15 @@ class Room {
 
   get isReportedAsleep(): boolean {
     return hasFailedToWake(this.memory, this.now);
+  }
+
+  get isReportedAwake(): boolean {
+    return ignoresOrders(this.memory);
+  }
+
+  setHours(hours: string): this {
+    this.schedule = { ...schedule, ranges: parseHours(hours)! };
+    return this;
   }
 
   jumpTo(time: string): this {
@@ -47,17 +64,29 @@ class Room {
 
   private step(): void {
     this.now += minuteMs;
-    if (this.stage === 'up' || this.stage === 'failed') this.lastSeen = this.wall;
-    const { now, stage, lastSeen, bootsFarm, alwaysOn } = this;
+    if (this.stage === 'up' || this.stage === 'failed') this.lastSeen = this.now;
+    const { now, stage, lastSeen, bootsFarm, alwaysOn, schedule } = this;
     const agent = { uses: this.uses } as AgentSummary;
-    const status = { name: 'n1', id: 1, address: '10.11.0.11', stage, lastSeen, agent, ...this.extra };
+    const status = { name: 'n1', id: 1, address: '10.11.0.11', stage, agent, ...this.extra };
     const opening = openingAt(schedule, this.wall);
     const opensSoon = openingAt(schedule, this.wall + openingSoonMs) !== undefined;
-    const situation = { now, opening, opensSoon, status, bootsFarm, alwaysOn, offAfterMs: 15 * minuteMs };
+    const time = formatWallTime(wallTime(this.wall, 'UTC'));
+    const silentMs = now - lastSeen;
+    const situation = {
+      now,
+      time,
+      opening,
+      opensSoon,
+      status,
+      silentMs,
+      bootsFarm,
+      alwaysOn,
+      offAfterMs: 15 * minuteMs,
+    };
     const { memory, action } = nextStep(this.memory, situation);
     this.memory = memory;
-    if (action !== undefined) this.orders.push(`${formatWallTime(wallTime(this.wall, 'UTC')).slice(8)} ${action}`);
-    if (action === 'off') this.stage = 'leaving';
+    if (action !== undefined) this.orders.push(`${time.slice(8)} ${action}`);
+    if (action === 'off' && this.goesOff) this.stage = 'leaving';
     if (action === 'wake' && this.wakes) this.stage = 'up';
   }
 }
@@ -80,6 +109,37 @@ it('leaves a PC off that somebody switched off during the hours, also after a re
   room.stage = 'leaving';
   room.runUntil('04 11:00').restartServer().runUntil('05 08:00');
   expect(room.orders).toEqual(['04 07:30 wake', '05 07:30 wake']);
+});
+
+it.each(['Mon 07:00-17:00', 'Mon 08:00-17:00'])('also leaves it off when the hours become %s', (hours) => {
+  const room = new Room('04 09:00', { stage: 'up' }).runUntil('04 10:00');
+  room.stage = 'leaving';
+  expect(room.runUntil('04 10:05').setHours(hours).runUntil('04 11:00').orders).toEqual([]);
+});
+
+it.each([
+  ['silent', ['04 10:02 wake']],
+  ['menu', []],
+] as const)('gives a PC that stays at the stage %s during the hours the orders %j', (stage, orders) => {
+  const room = new Room('04 09:00', { stage: 'up' }).runUntil('04 10:00');
+  room.stage = stage;
+  expect(room.runUntil('04 11:00').orders).toEqual(orders);
+});
+
+it('wakes a PC that somebody has shut down just before the opening', () => {
+  const room = new Room('04 07:20', { stage: 'up' }).runUntil('04 07:30');
+  room.stage = 'leaving';
+  expect(room.runUntil('04 08:00').orders).toEqual(['04 07:30 wake']);
+});
+
+it('wakes a PC that it has switched off when the hours are extended', () => {
+  const room = new Room('04 16:00', { stage: 'up' }).runUntil('04 17:30').setHours('Mon 07:30-21:00');
+  expect(room.runUntil('04 18:00').orders).toEqual(['04 17:00 off', '04 17:30 wake']);
+});
+
+it('reports a PC that accepts the order to go off, but goes on running', () => {
+  const room = new Room('04 16:00', { stage: 'up', goesOff: false });
+  expect([room.runUntil('04 17:02').isReportedAwake, room.runUntil('04 17:05').isReportedAwake]).toEqual([false, true]);
 });
 
 it('gives whoever switches a PC on after hours the time to log in', () => {
@@ -112,11 +172,16 @@ it('neither wakes nor switches off a PC that runs its own system', () => {
   expect([room.orders, room.isReportedAsleep]).toEqual([[], false]);
 });
 
-it('tries three times, then reports the PC until it is seen', () => {
+it('tries three times, then reports the PC until it is seen, and goes on trying slowly', () => {
   const room = new Room('04 07:00', { wakes: false }).runUntil('04 07:38');
   expect(room.isReportedAsleep).toBe(false);
-  expect(room.runUntil('04 20:00').orders).toEqual(['04 07:30 wake', '04 07:33 wake', '04 07:36 wake']);
-  expect(room.isReportedAsleep).toBe(true);
+  expect(room.runUntil('04 08:00').orders).toEqual([
+    '04 07:30 wake',
+    '04 07:33 wake',
+    '04 07:36 wake',
+    '04 07:51 wake',
+  ]);
+  expect(room.runUntil('04 20:00').isReportedAsleep).toBe(true);
   room.stage = 'up';
   expect(room.runUntil('04 20:01').isReportedAsleep).toBe(false);
 });

@@ -2,7 +2,6 @@
 import { expect, it } from 'vitest';
 import { parseFarm } from '../../../src/config/config.ts';
 import { openingAt } from '../../../src/features/hours/schedule.ts';
-import { scheduleOf, timeZoneOf } from '../../../src/features/hours/settings.ts';
 
 function farmWith(profile: string, zone = 'UTC', ofNode = '') {
   return parseFarm(
@@ -17,7 +16,7 @@ nodes: { n1: { id: 1, mac: "52:54:00:00:00:01", ip: 10.11.0.11, profile: room } 
 
 /** Returns the openings at these moments in UTC. */
 function openings(farm: ReturnType<typeof farmWith>, ...moments: readonly string[]) {
-  const schedule = scheduleOf(farm.nodes[0]!.profile, timeZoneOf(farm))!;
+  const schedule = { ...farm.nodes[0]!.profile.hours!, timeZone: farm.hoursTimeZone! };
   return moments.map((moment) => openingAt(schedule, Date.parse(`${moment}Z`)) ?? 'closed');
 }
 
@@ -109,6 +108,12 @@ it.each([
   ['off_after: soon', 'such as 15m'],
 ])('refuses %s', (profile, message) => {
   expect(() => farmWith(profile)).toThrow(message);
+});
+
+it('takes each day of a line once, and refuses a line beyond the limit', () => {
+  const line = (count: number) => `hours: "${Array(count).fill('Mon-Sun')} ${Array(count).fill('07:30-17:00')}"`;
+  expect(farmWith(line(400)).nodes[0]?.profile.hours?.ranges).toHaveLength(7 * 400);
+  expect(() => farmWith(line(1000))).toThrow('expected at most 10000 characters');
 });
 
 it('refuses an unknown time zone', () => {

@@ -134,6 +134,42 @@ describe('a bad version', () => {
     farm.rollout = begin({ version: newVersion, current: oldVersion, excluded: [], now: farm.now }, farm.rollout);
     expect(farm.run(hour).current).toBe(oldVersion);
   });
+
+  /** Returns a farm whose roll-out has passed n1, has stopped on n2, and is started again. n3 is idle by then. */
+  function repeated(excluded: readonly string[] = []): SimulatedFarm {
+    const farm = new SimulatedFarm(3);
+    farm.node('n2').fault = 'unit';
+    farm.node('n3').hasPerson = true;
+    farm.run(hour).node('n3').hasPerson = false;
+    farm.rollout = begin({ version: newVersion, current: oldVersion, excluded, now: farm.now }, farm.rollout);
+    farm.batches.length = 0;
+    return farm;
+  }
+
+  it('is tried again only on the node where it has failed', () => {
+    expect(repeated().run(hour)).toMatchObject({
+      batches: [['n2']],
+      current: oldVersion,
+      rollout: { state: 'stopped' },
+    });
+  });
+
+  it('waits for that node while it is off, also beyond a day', () => {
+    const farm = repeated();
+    farm.node('n2').power = 'off';
+    farm.restartServer(holdBackMs / 1000);
+    expect(farm.run(hour)).toMatchObject({ batches: [], current: oldVersion, rollout: { state: 'running' } });
+  });
+
+  it('goes on once that node passes after a restart, or is excluded', () => {
+    const mended = repeated();
+    mended.node('n2').fault = 'none';
+    expect(mended.run(hour)).toMatchObject({ batches: [['n2'], ['n3']], current: newVersion });
+    expect(repeated(['n2']).run(hour)).toMatchObject({
+      batches: [['n3']],
+      rollout: { state: 'done', leftOut: [{ node: 'n2', reason: 'it is excluded' }] },
+    });
+  });
 });
 
 describe('with Slurm', () => {

@@ -106,7 +106,14 @@ export class SimulatedFarm {
     const before = this.rollout;
     const { now, servingSince, current } = this;
     const nodes = this.machines.map((machine) => this.viewOf(machine));
-    const { rollout, restart, makeCurrent } = advance(before, { now, servingSince, current, isStored: true, nodes });
+    const { rollout, restart, makeCurrent } = advance(before, {
+      now,
+      servingSince,
+      ageMs: now,
+      current,
+      isStored: true,
+      nodes,
+    });
     this.rollout = rollout;
 
     const count = (step: string): number => rollout.turns.filter((turn) => turn.step === step).length;
@@ -154,7 +161,7 @@ export class SimulatedFarm {
     const { name, profile, power, running, uptime, hasPerson, hasJob, isDrained, hasFallenBack } = machine;
     const hasBadUnit = running === newVersion && machine.fault === 'unit';
     const isStuck = running === newVersion && machine.fault === 'dead';
-    const booting = isStuck ? 'off' : 'coming';
+    const booting = isStuck ? 'unknown' : 'coming';
     const queue = isDrained && !hasJob ? 'drained' : 'open';
     return {
       name,
@@ -166,6 +173,7 @@ export class SimulatedFarm {
       failedUnits: [...machine.brokenUnits, ...(hasBadUnit ? ['cups.service'] : [])],
       uses: power === 'up' ? [...(hasPerson ? ['person'] : []), ...(hasJob ? ['batch-job'] : [])] : ['unknown'],
       exemption: undefined,
+      hindrance: undefined,
       queue: this.hasSlurm ? queue : undefined,
       trial: hasFallenBack
         ? { state: 'fell-back', failures: ['its kernel panicked'], fallback: oldVersion }

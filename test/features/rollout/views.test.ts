@@ -12,7 +12,7 @@ import { newVersion, oldVersion } from './simulated-farm.ts';
 const minute = 60_000;
 const day = 86_400_000;
 const now = 100 * day;
-const times = { now, servingSince: 0 };
+const times = { now, servingSince: 0, ageMs: 0 };
 
 const agent: AgentSummary = {
   hostname: 'n1',
@@ -31,7 +31,7 @@ const agent: AgentSummary = {
 function view(status: Partial<NodeStatus>, facts: Partial<NodeFacts> = {}, servingSince = 0): NodeView {
   const whole: NodeStatus = { name: 'n1', id: 1, address: '10.11.0.11', stage: 'up', agent, ...status };
   const all = { status: whole, profile: 'default', action: 'default', trial: undefined, ...facts } as const;
-  return viewOf(all, { now, servingSince });
+  return viewOf(all, { now, servingMs: now - servingSince });
 }
 
 describe('a node', () => {
@@ -42,11 +42,11 @@ describe('a node', () => {
     ['that shuts down', view({ agent: { ...agent, system: 'stopping' } }), 'coming'],
     ['that has shut down', view({ stage: 'leaving' }), 'off'],
     ['that boots', view({ stage: 'root', since: now - minute }), 'coming'],
-    ['whose boot is stuck', view({ stage: 'root', since: now - 60 * minute }), 'off'],
-    ['that has left the menu for its own system', view({ stage: 'menu', since: now }), 'off'],
-    ['that has long been silent', view({ stage: 'silent', lastSeen: 1 }), 'off'],
-    ['that is silent just after a restart of the server', view({ stage: 'silent', lastSeen: 1 }, {}, now), 'coming'],
-    ['that has not reported to this server yet', view({}, { status: bare }, now), 'coming'],
+    ['whose boot is stuck', view({ stage: 'root', since: now - 60 * minute }), 'unknown'],
+    ['that reports a boot which does not finish', view({ stage: 'agent', since: now - 60 * minute }), 'stuck'],
+    ['that has just got its menu', view({ stage: 'menu', since: now }), 'coming'],
+    ['that has long been silent', view({ stage: 'silent', lastSeen: 1 }), 'unknown'],
+    ['that has not reported to this server yet', view({}, { status: bare }, now), 'unknown'],
   ])('%s has the right presence', (_name, { presence }, expected) => expect(presence).toBe(expected));
 
   it.each<[string | undefined, NodeView]>([
@@ -54,6 +54,10 @@ describe('a node', () => {
     ['its boot action is local', view({}, { action: 'local' })],
     ['its boot action is reinstall', view({}, { action: 'reinstall' })],
     ['it has no agent', view({}, { status: bare })],
+    ['its last boot has ended at the stage menu', view({ stage: 'menu', since: now - 60 * minute })],
+    [undefined, view({ stage: 'silent', lastSeen: now - day + minute })],
+    ['it has not been heard for a day', view({ stage: 'silent', lastSeen: now - day })],
+    [undefined, view({ stage: 'silent', lastSeen: now - day }, {}, now)],
   ])('has the exemption: %s', (expected, { exemption }) => expect(exemption).toBe(expected));
 });
 
@@ -84,7 +88,7 @@ describe('a node that is up on the version', () => {
 
   it("is not given up before the deadline of a slow machine's trial", () => {
     const trial = { state: 'pending', failures: [], deadlineSeconds: 3600 } as const;
-    const hanging = { trial, presence: 'off', stage: 'agent' } as const;
+    const hanging = { trial, presence: 'stuck', stage: 'agent' } as const;
     const steps = [70, 181].map((minutes) => stepOf(hanging, { since: now - minutes * minute }));
     expect(steps).toEqual(['restarting', 'failed']);
   });
@@ -102,7 +106,7 @@ describe('a node that is up on the version', () => {
 
   it('is not blamed if somebody shuts it down, but if it falls silent', () => {
     expect(stepOf({ presence: 'off', stage: 'leaving' }, late)).toBe('waiting');
-    expect(stepOf({ presence: 'off', stage: 'silent' }, late)).toBe('failed');
+    expect(stepOf({ presence: 'unknown', stage: 'silent' }, late)).toBe('failed');
   });
 });
 
@@ -118,6 +122,8 @@ it('a current version stops at the fallback of a node that merely booted it', ()
 });
 
 describe('doctor', () => {
+  const timed = { image: 'lab', last: undefined, built: 0, isTimed: true };
+
   it('names the node for which a roll-out has waited for days', () => {
     const rollout = begin({ version: newVersion, current: oldVersion, excluded: [], now });
     const progress = progressOf(rollout, oldVersion, [view({ agent: { ...agent, uses: ['person'] } })]);
@@ -133,11 +139,19 @@ describe('doctor', () => {
     ['warn', { at: now - 14 * day }],
     ['warn', { at: now, error: 'the mirror does not answer' }],
   ])('says %s to the rebuild %j', (state, last) => {
-    expect(rebuildFinding('lab', { image: 'lab', made: [], ...last }, now, true).state).toBe(state);
+    expect(rebuildFinding({ ...timed, last: { image: 'lab', made: [], ...last } }, now).state).toBe(state);
+  });
+
+  it.each([
+    ['ok', 8],
+    ['warn', 200],
+  ])('says %s if no rebuild has ever finished, and the image is %i days old', (state, days) => {
+    expect(rebuildFinding({ ...timed, built: now - days * day }, now).state).toBe(state);
   });
 
   it("points to the rebuild's journal only if its timer is installed", () => {
-    const hint = (isTimed: boolean) => rebuildFinding('lab', { image: 'lab', made: [], at: 0 }, now, isTimed).hint;
+    const hint = (isTimed: boolean) =>
+      rebuildFinding({ ...timed, isTimed, last: { image: 'lab', made: [], at: 0 } }, now).hint;
     expect(hint(true)).toContain('journalctl');
     expect(hint(false)).toMatch(/^run farm rollout rebuild; .* farm unit --rebuild --install$/);
   });

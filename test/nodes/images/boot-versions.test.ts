@@ -9,8 +9,11 @@ const images = { current: (name: string) => `${name}/new`, exists: (version: str
 const next = (...policies: VersionPolicy[]) => new BootVersions(images, () => policies).next(node);
 
 describe('the version that a node boots', () => {
-  const rollout: VersionPolicy = { assign: () => 'small/held' };
-  const fallback: VersionPolicy = { fallBack: (_, assigned) => (assigned === 'small/held' ? 'small/good' : undefined) };
+  const rollout: VersionPolicy = { assign: () => ({ version: 'small/held', reason: 'is being rolled out' }) };
+  const fallback: VersionPolicy = {
+    trialOf: (_, version) =>
+      version === 'small/held' ? { state: 'fell-back', failures: [], fallback: 'small/good' } : undefined,
+  };
 
   it('is the current one unless a feature assigns another', () => {
     expect(next(fallback)).toBe('small/new');
@@ -22,7 +25,30 @@ describe('the version that a node boots', () => {
   });
 
   it('is never one that has been removed', () => {
-    expect(next({ assign: () => 'small/removed' }, { fallBack: () => 'small/removed' })).toBe('small/new');
+    expect(next({ assign: () => ({ version: 'small/removed', reason: '' }) })).toBe('small/new');
+  });
+});
+
+describe('the next boot', () => {
+  const trial: VersionPolicy = { trialOf: () => ({ state: 'pending', failures: [], deadlineSeconds: 600 }) };
+  const versions = new BootVersions(images, () => [trial]);
+
+  it('names all that concerns it', () => {
+    const claims = { keptOn: false, sleepsByQueue: true };
+    expect(versions.nextBoot(node, { staged: 'small/next', hasWaitingRevert: true, claims }).why).toEqual([
+      'small/new is the current version',
+      'it has not been up on that version, so the boot is a trial',
+      'small/next is only staged',
+      'the boot reverts some of its own files',
+      'the batch queue switches it on and off',
+    ]);
+  });
+
+  it('is no trial with a boot action', () => {
+    expect(versions.nextBoot(node, { action: 'local' })).toMatchObject({
+      isTrial: false,
+      why: ['its boot action is local'],
+    });
   });
 });
 

@@ -52,7 +52,7 @@ async function rebuildAndRecord(farm: Farm, image: string, features: readonly Fe
   let failure: string | undefined;
   try {
     requireRecipe(directory, image);
-    await requireProgress(directory);
+    refuseOthersRollout(image, made, await requireProgress(directory));
     await removeUnused(directory, image, made, features);
     const before = stored();
     const built = await build(directory, image);
@@ -68,6 +68,14 @@ async function rebuildAndRecord(farm: Farm, image: string, features: readonly Fe
   } finally {
     record(directory, { image, at: Date.now(), error: failure, made: stored().filter((each) => made.includes(each)) });
   }
+}
+
+/** A build from the recipe would take the place of the version that a person is rolling out. Throws `rollout.running`. */
+function refuseOthersRollout(image: string, made: readonly ImageVersion[], rollouts: readonly Progress[]): void {
+  const { state, version = '', current } = rollouts.find((each) => each.image === image) ?? {};
+  if (state !== 'running' || version === current || made.includes(version)) return;
+  const hint = `let it finish, or run farm rollout cancel ${image}; then run: farm rollout rebuild`;
+  throw new FarmError('rollout.running', `${version} is being rolled out, and a rebuild would replace it`, hint);
 }
 
 /** Returns a line that says what has become of the version. */

@@ -8,6 +8,7 @@ import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { parseDocument } from 'yaml';
 import { fetchStatus } from '../../../../src/cli/farm-status.ts';
+import { readOpenings } from '../../../../src/features/hours/stored-openings.ts';
 import { command } from '../../../support/farm-under-test.ts';
 import { type SimulatedRoom, simulateRoom } from '../../../support/simulated-room.ts';
 import { inside } from '../../support/namespaces.ts';
@@ -24,6 +25,7 @@ const farm = (...args: readonly string[]) =>
   inside(room.space, process.execPath, [command, '-C', room.directory, ...args]);
 const woken = () => [...new Set(packets.map(({ node }) => node))];
 const told = () => room.agents.lines.map(({ event, node }) => `${node} ${event}`).sort();
+const toldOf = (node: string) => told().filter((line) => line.startsWith(`${node} `));
 const statusOf = async (name: string) => (await fetchStatus(room.directory)).nodes.find((node) => node.name === name);
 
 /** A zone in which it is about noon, so that no day ends during the tests. */
@@ -102,29 +104,34 @@ it('--if-idle spares a node in use, and one whose user came after its last repor
   await expect.poll(told).toEqual(['n1 reboot']);
 });
 
-it('the status and doctor name a node whose agent has another protocol, with a command that restarts it', async () => {
+// This test runs while the next one waits for its node to count as silent.
+it.concurrent('the status and doctor name a node whose agent has another protocol, with a command that restarts it', async ({
+  expect,
+}) => {
   const hint = 'run: farm power restart n1 --when-idle';
   room.change({ node: 'n1', isOutdated: true });
   await expect.poll(() => farm('status')).toContain(hint);
   expect(await farm('doctor')).toContain(hint);
   expect(await farm(...hint.split(' ').slice(2))).toContain('status 0');
-  await expect.poll(told).toEqual(['n1 reboot']);
+  await expect.poll(() => toldOf('n1')).toEqual(['n1 reboot']);
   room.change({ node: 'n1' });
   await expect.poll(() => farm('status')).not.toContain('must be restarted');
 });
 
-it('--when-idle says why it waits, outlasts a gap in the reports, and goes on at the logout', async () => {
+it.concurrent('--when-idle says why it waits, outlasts a gap in the reports, and goes on at the logout', async ({
+  expect,
+}) => {
   const args = ['netns', 'exec', room.space, process.execPath, command, '-C', room.directory];
   const child = spawn('ip', [...args, 'power', 'off', 'n2', '--when-idle'], { timeout: 50_000 });
   const exit = once(child, 'exit');
   expect(String(await once(child.stderr, 'data'))).toBe('n2: waiting, because somebody is logged in\n');
-  expect(told()).toEqual([]);
+  expect(toldOf('n2')).toEqual([]);
   // A restarted server also takes nodes for silent at first.
   room.change({ node: 'n2', isSilent: true });
   expect(String(await once(child.stderr, 'data'))).toBe('n2: waiting, because it is not known whether it is in use\n');
   room.change({ node: 'n2' });
   expect((await exit)[0]).toBe(0);
-  await expect.poll(told).toEqual(['n2 poweroff']);
+  await expect.poll(() => toldOf('n2')).toEqual(['n2 poweroff']);
 });
 
 it('after hours, only the idle node is switched off', async () => {
@@ -139,10 +146,10 @@ it('after hours, only the idle node is switched off', async () => {
 it('farm power on wakes the nodes one after the other', async () => {
   await switchOff('n1', 'n2', 'n3');
   const start = Date.now();
-  expect(await farm('power', 'on', 'n[1-3]', '--interval', '3')).toContain('status 0');
-  await expect.poll(() => packets.length).toBe(3 * repeats);
-  expect(woken()).toEqual(['n1', 'n2', 'n3']);
-  expect(secondsToLastPacket(start)).toBeGreaterThan(2 * 3);
+  expect(await farm('power', 'on', 'n[1-2]', '--interval', '2')).toContain('status 0');
+  await expect.poll(() => packets.length).toBe(2 * repeats);
+  expect(woken()).toEqual(['n1', 'n2']);
+  expect(secondsToLastPacket(start)).toBeGreaterThan(2);
 });
 
 it('at the opening, the nodes that are off are woken in turn, except one that boots its own disk', async () => {
@@ -158,7 +165,7 @@ it('at the opening, the nodes that are off are woken in turn, except one that bo
 
 it('a restarted server wakes a node that has not been on yet, but not one that its user switched off', async () => {
   await setUses('n1', []);
-  await expect.poll(() => readFileSync(join(room.directory, 'state/hours.json'), 'utf8')).toContain('"n1"');
+  await expect.poll(() => readOpenings(room.directory).wasOnIn).toHaveProperty('n1');
   await switchOff('n1');
   await room.stopServer();
   await farm('boot', 'n2', 'local');

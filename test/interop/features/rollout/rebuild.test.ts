@@ -74,6 +74,15 @@ it('nor is one that was rolled back', async () => {
   expect(await rebuild(3)).toContain('has failed or was taken back before');
 });
 
+it("leaves a person's running roll-out alone", async () => {
+  const version = `${name}/${await makeWeek(3, 'staged')}`;
+  await sendRequest(room.directory, { action: 'start', version, excluded: ['n1', 'n2'] });
+  const build = () => expect.unreachable('the image is built');
+  const result = await runCommand(rebuildCommand(Object.values(features), build), room.directory, ['rebuild']);
+  expect(result).toMatchObject({ status: 2, stderr: expect.stringContaining(`${version} is being rolled out`) });
+  await sendRequest(room.directory, { action: 'cancel', image: name });
+});
+
 it('removes its own unused versions, and keeps those that a person has built', async () => {
   const byRebuild = image().versions[1]?.version;
   for (const week of [4, 5]) await makeWeek(week, 'current');

@@ -143,6 +143,9 @@ describe('farm rollout', { timeout: 180_000 }, () => {
   n[10-11]: skipped (its boot action is local)
 `);
     expect(current()).toBe(old);
+    const why = `${version} is being rolled out`;
+    expect(webRoom().machines.n1.nextBoot).toMatchObject({ version, why: expect.arrayContaining([why]) });
+    expect(farm(room.directory, 'dhcp', 'why', '52:54:00:25:00:00')).toContain(`next boot  ${why}`);
 
     tell('n8', { people: [] });
     expect(await restarts(1)).toEqual(['n8']);
@@ -151,7 +154,10 @@ describe('farm rollout', { timeout: 180_000 }, () => {
     await bootAndPass(['n8']);
     await expect.poll(() => watching.output.stdout, soon).toContain('is building or changing this image');
     removeBuild(building);
-    expect(await watching.ended).toMatchObject({ status: 0, stdout: expect.stringContaining(`${version} is done\n`) });
+    expect(await watching.ended).toMatchObject({
+      status: 0,
+      stdout: expect.stringContaining(`${version} is done\n  it has left out n[9-11]\n`),
+    });
     expect([current(), menuVersion('n9')]).toEqual([version, version]);
     expect(webRoom().activities).toEqual({});
     expect(await restarts(0)).toEqual([]);
@@ -174,10 +180,15 @@ describe('farm rollout', { timeout: 180_000 }, () => {
     expect(JSON.parse(stdout)).toMatchObject({ state: 'stopped', failure: { node: 'n2', kind: 'units', message } });
     expect([current(), menuVersion('n2')]).toEqual([old, old]);
     expect(await room.server.heard('rollout.stopped')).toMatchObject({ reason: expect.stringContaining(message) });
-    expect(farm(room.directory, 'status')).toContain(message);
-    expect((await runFarm('doctor')).stdout).toContain(message);
+    const [shown, doctor, ofRollout] = await Promise.all([
+      runFarm('status'),
+      runFarm('doctor'),
+      runFarm('rollout', 'status'),
+    ]);
+    expect(shown.stdout).toContain(message);
+    expect(doctor.stdout).toContain(message);
     expect(Object.keys(webRoom().troubles).join()).toContain(message);
-    expect(farm(room.directory, 'rollout', 'status')).toContain(`farm rollout start ${version} --exclude n2`);
+    expect(ofRollout.stdout).toContain(`farm rollout start ${version} --exclude n2`);
 
     expect(farm(room.directory, 'rollout', 'cancel', image)).toContain(`farm rollout start ${old}`);
     expect(farm(room.directory, 'status')).not.toContain(message);
@@ -229,12 +240,17 @@ describe('farm rollout', { timeout: 180_000 }, () => {
     expect(await runFarm('rollout', ...args)).toMatchObject({ status: 2, stderr: expect.stringContaining(message) });
   });
 
-  it('names a record that is damaged or cannot be written, although the server goes on', async () => {
+  it('needs a server, which names a record that is damaged or cannot be written, and goes on', async () => {
     const path = rolloutsFile(room.directory);
     await room.stopServer();
+    expect((await runFarm('rollout', 'start', image)).stderr).toContain('farm serve is not running');
     writeFileSync(path, '[{"vers');
     await room.startServer();
+    await room.server.heard('rollout.damaged');
+    expect(menuVersion('n1')).toBe(current());
+    const doctor = runFarm('doctor');
     expect(await runFarm('rollout', 'status')).toMatchObject({ status: 2, stderr: expect.stringContaining('damaged') });
+    expect((await doctor).stdout).toContain('rollouts.json is damaged');
 
     rmSync(path);
     mkdirSync(path);
@@ -259,15 +275,5 @@ describe('farm rollout', { timeout: 180_000 }, () => {
     });
     expect((await runFarm('doctor')).stdout).toContain(`the weekly rebuild of image ${image} failed`);
     expect(current()).toBe(before);
-  });
-
-  it('needs a server, which serves the current version if its record is damaged', async () => {
-    await room.stopServer();
-    expect((await runFarm('rollout', 'start', image)).stderr).toContain('farm serve is not running');
-    writeFileSync(rolloutsFile(room.directory), '[{"version":');
-    await room.startServer();
-    await room.server.heard('rollout.damaged');
-    expect(menuVersion('n1')).toBe(current());
-    expect((await runFarm('doctor')).stdout).toContain('rollouts.json is damaged');
   });
 });

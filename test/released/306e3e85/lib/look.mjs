@@ -2,7 +2,7 @@
 // never messages, and only what the manual of 306e3e85 documents. It does not speak as an agent.
 //   node look.mjs CHECKOUT TOP PART    under isolated.sh, with the fixture in TOP/PART
 import { execFileSync } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { ask, parsed, request, until } from '../../50022bf/lib/room.mjs';
@@ -281,6 +281,10 @@ async function lookAtRoom() {
   edit('hours_time_zone: UTC', `hours_time_zone: Etc/GMT${offset < 0 ? '' : '+'}${offset}`);
   const hours = `${site}/farm/state/hours.json`;
   if (existsSync(hours)) edit(known.day, new Date(Date.now() - offset * 3_600_000).toISOString().slice(0, 10), hours);
+
+  // Only a node that has shut down stays off, and shop1 was still running when the fixture's server was killed.
+  const shutDown = { mac: '52:54:00:11:06:21', stage: 'leaving', at: Date.now() };
+  appendFileSync(`${site}/farm/state/observed`, `${JSON.stringify(shutDown)}\n`);
 
   await command('report desk1 --out report.txt --timeout 1');
   said['stored boot events'] = textOf(site, 'report.txt').includes('http.done');

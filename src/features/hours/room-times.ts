@@ -1,0 +1,41 @@
+// Tells what time it is in the rooms, and which of them are open. Pure.
+import type { Farm } from '../../config/farm.ts';
+import { openingSoonMs } from './rules.ts';
+import { dayNames, formatWallTime, openingAt, wallTime } from './schedule.ts';
+import type { Zone } from './time-zone.ts';
+
+export interface RoomTimes {
+  /** The weekday, such as `Mon`. */
+  readonly day: string;
+  /** The wall-clock time, such as `2027-01-04 07:30`. */
+  readonly time: string;
+  readonly zone: string;
+  /** The profiles that have hours and nodes. `opening` is absent while the room is closed. */
+  readonly profiles: readonly {
+    readonly name: string;
+    readonly opening: string | undefined;
+    readonly opensSoon: boolean;
+  }[];
+}
+
+declare module '../../nodes/machines/status.ts' {
+  interface FarmStatus {
+    /** The times of the server's last round. Absent if no node has opening hours, or no server keeps them. */
+    readonly hours?: RoomTimes;
+  }
+}
+
+export function hasHours({ nodes }: Pick<Farm, 'nodes'>): boolean {
+  return nodes.some(({ profile }) => profile.hours !== undefined);
+}
+
+export function roomTimes({ nodes }: Pick<Farm, 'nodes'>, { name: zone, timeZone }: Zone, instant: number): RoomTimes {
+  const hours = new Map(nodes.flatMap(({ profile }) => (profile.hours ? [[profile.name, profile.hours]] : [])));
+  const profiles = [...hours].map(([name, { ranges, holidays }]) => ({
+    name,
+    opening: openingAt({ ranges, holidays, timeZone }, instant),
+    opensSoon: openingAt({ ranges, holidays, timeZone }, instant + openingSoonMs) !== undefined,
+  }));
+  const time = wallTime(instant, timeZone);
+  return { day: dayNames[time.dayOfWeek % 7] ?? '', time: formatWallTime(time), zone, profiles };
+}
