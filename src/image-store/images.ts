@@ -6,7 +6,7 @@ import { runCooperatively, runToCompletion, type Steps } from '../base/steps.ts'
 import { imagesDirectory, overlayDirectory } from '../config/directory.ts';
 import { RootView } from '../image/distros/root-view.ts';
 import { startsAgent } from '../image/distros/traits.ts';
-import { parseMtree } from '../image/formats/mtree.ts';
+import { mtreeWithin, parseMtree } from '../image/formats/mtree.ts';
 import { closedSquashfsFile, type ImageManifest, isOutdated, readManifest, squashfsFile } from '../image/manifest.ts';
 import { closedPaths } from '../image/root/closed-files.ts';
 import { withOwners } from '../overlays/file-owners.ts';
@@ -28,6 +28,8 @@ export type InitramfsFeature = 'usesPeers' | 'opensTunnel' | 'makesBond';
 
 /** This pattern also prevents path traversal. */
 const versionPattern = /^[a-z0-9][a-z0-9._-]*\/[0-9a-f]{12}$/;
+
+const noPaths: ReadonlySet<string> = new Set();
 
 /** An image's root packed into one file, for nodes that run from RAM. */
 export interface PackedRoot {
@@ -55,8 +57,11 @@ export class Images {
   private readonly packed = new Map<ImageVersion, { readonly root: PackedRoot | undefined }>();
   private grafted = new Map<ImageVersion, Grafted>();
   private overlay: readonly OverlayFile[];
+  private readonly within: string | undefined;
 
-  constructor(farmDirectory: string, overlay: readonly OverlayFile[]) {
+  /** With `within`, a version's tree has only that directory of the image, which is much quicker to load. */
+  constructor(farmDirectory: string, overlay: readonly OverlayFile[], within?: string) {
+    this.within = within;
     this.farmDirectory = farmDirectory;
     this.directory = imagesDirectory(farmDirectory);
     this.ownOverlay = overlayDirectory(farmDirectory);
@@ -109,7 +114,7 @@ export class Images {
 
   /** Returns the paths of a version that its packed root leaves out. Throws `image.damaged`. */
   unpackedPaths(version: ImageVersion): ReadonlySet<string> {
-    return (this.bootFactsOf(version)?.isSplit === true ? this.closedPathsOf(version) : undefined) ?? new Set();
+    return (this.bootFactsOf(version)?.isSplit === true ? this.closedPathsOf(version) : undefined) ?? noPaths;
   }
 
   private closedPathsOf(version: ImageVersion): ReadonlySet<string> | undefined {
@@ -172,8 +177,11 @@ export class Images {
     // Overlays cannot be applied to a deleted version, because that reads some of its files.
     for (const version of this.loaded.keys()) if (!this.exists(version)) this.loaded.delete(version);
     const grafted = new Map<ImageVersion, Grafted>();
-    for (const [version, image] of this.loaded)
-      if (this.grafted.has(version)) grafted.set(version, await runCooperatively(this.grafting(image, overlay)));
+    for (const [version, image] of this.loaded) {
+      const before = this.grafted.get(version);
+      if (before === undefined) continue;
+      grafted.set(version, overlay === this.overlay ? before : await runCooperatively(this.grafting(image, overlay)));
+    }
     this.overlay = overlay;
     this.grafted = grafted;
   }
@@ -234,7 +242,7 @@ export class Images {
       throw error;
     }
     try {
-      const entries = parseMtree(manifest);
+      const entries = parseMtree(this.within === undefined ? manifest : mtreeWithin(manifest, this.within));
       const base = imageBase(version, join(directory, 'root'), entries);
       this.closed.set(base, closedPaths(entries));
       this.loaded.set(version, base);

@@ -1,7 +1,7 @@
 // Creates missing homes in a worker thread, at startup and on configuration changes.
 
-import { lstat } from 'node:fs/promises';
-import { join } from 'node:path';
+import { lstat, readdir } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
 import { ipv4 } from '../base/addresses.ts';
 import { SharedRun } from '../base/disk/shared-run.ts';
 import { errorMessage } from '../base/errors.ts';
@@ -13,7 +13,7 @@ import { type Farm, serverName, tagClient } from '../config/farm.ts';
 import { runInWorker } from '../host/workers/run-in-worker.ts';
 import type { Images, ImageVersion } from '../image-store/images.ts';
 import type { FollowedFarm } from '../overlays/live.ts';
-import { type RequestedHome, type SharedHome, sharedHomes } from '../users/homes.ts';
+import { type RequestedHome, type SharedHome, sharedHomes, skeletonFiles } from '../users/homes.ts';
 import type { HomesMade, WantedHome } from '../users/make-homes.ts';
 import { canServeAllUsers } from '../vfs/disk/open-disk-tree.ts';
 import type { FeatureService } from './feature-server.ts';
@@ -101,14 +101,10 @@ export class HomeWatch {
     rememberDisks(directory, servedParts(published.farm));
     const wanted: WantedHome[] = [];
     const waiting: SharedHome[] = [];
-    for (const home of sharedHomes(published.farm)) {
+    for (const home of await unlistedHomes(directory, sharedHomes(published.farm))) {
       if (this.closing.signal.aborted) return;
-      // Creating the home will report any error with the path.
-      const exists = await lstat(sharedDirectory(directory, home.user.home)).then(
-        () => true,
-        () => false,
-      );
-      if (exists || diskHolding(missing, sharedDirectory(directory, home.user.home))) continue;
+      const path = sharedDirectory(directory, home.user.home);
+      if ((await exists(path)) || diskHolding(missing, path)) continue;
       const image = this.images.current(home.profile.image);
       if (image === undefined) waiting.push(home);
       else wanted.push(wantedHome(published.farm, home, image));
@@ -131,10 +127,17 @@ export class HomeWatch {
     const { directory, published } = this.live;
     const all: HomesMade['failed'][number][] = [];
     for (let first = 0; first < wanted.length && !this.closing.signal.aborted; first += batchSize) {
+      const homes = wanted.slice(first, first + batchSize);
+      const tops = new Set(homes.map(({ shared }) => sharedDirectory(directory, shared)));
+      // A new shared path begins as a copy of whatever the nodes have there.
+      const skeleton = (await Promise.all(tops.values().map(exists))).every(Boolean)
+        ? skeletonFiles(published.overlay)
+        : undefined;
       const { made, failed, paths } = await runInWorker('makeHomes', {
         directory,
-        overlay: published.overlay,
-        homes: wanted.slice(first, first + batchSize),
+        overlay: skeleton ?? published.overlay,
+        isSkeletonOnly: skeleton !== undefined,
+        homes,
       });
       for (const { path, image, leftOut } of paths) {
         this.log('info', 'shared.made', {
@@ -174,6 +177,22 @@ export class HomeWatch {
     await this.checks.done;
     await this.turns.drained();
   }
+}
+
+/** An error counts as absence, since making the home will report it with the path. */
+function exists(path: string): Promise<boolean> {
+  return lstat(path).then(
+    () => true,
+    () => false,
+  );
+}
+
+/** Leaves out the homes that their parent directories list, which is much quicker than looking for each. */
+async function unlistedHomes(directory: string, homes: readonly SharedHome[]): Promise<readonly SharedHome[]> {
+  const listed = new Map<string, ReadonlySet<string>>();
+  for (const parent of new Set(homes.map(({ user }) => dirname(user.home))))
+    listed.set(parent, new Set(await readdir(sharedDirectory(directory, parent)).catch(() => [])));
+  return homes.filter(({ user: { home } }) => listed.get(dirname(home))?.has(basename(home)) !== true);
 }
 
 /** All nodes share a home, so tags are resolved for profile and user only. */

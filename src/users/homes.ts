@@ -5,8 +5,18 @@ import { sharedDirectory } from '../config/directory.ts';
 import type { Farm, Profile } from '../config/farm.ts';
 import { findShared } from '../config/shared.ts';
 import type { UserAccount } from '../config/users/accounts.ts';
+import type { OverlayFile } from '../vfs/graft.ts';
 
 export const homesPath = '/home';
+
+/** The directory whose files a new home gets. */
+export const skeletonPath = 'etc/skel';
+
+/** Returns the overlay's files for new homes; undefined if one begins a file of the image, which may link anywhere. */
+export function skeletonFiles(overlay: readonly OverlayFile[]): readonly OverlayFile[] | undefined {
+  const files = overlay.filter(({ path }) => path.startsWith(skeletonPath));
+  return files.some(({ isPrepended }) => isPrepended) ? undefined : files;
+}
 
 /** A home that the server must create, because nodes cannot. */
 export interface SharedHome {

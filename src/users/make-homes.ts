@@ -20,6 +20,7 @@ import type { OverlayFile } from '../vfs/graft.ts';
 import type { TagClient } from '../vfs/tags/tags.ts';
 import { restoreFromArchive } from './archive.ts';
 import { closing, failureMessage, inSharedPath, inside, setOwnerAndSync } from './directory-fds.ts';
+import { skeletonPath } from './homes.ts';
 
 export interface WantedHome {
   readonly user: string;
@@ -36,6 +37,8 @@ export interface WantedHome {
 export interface HomesRequest {
   readonly directory: string;
   readonly overlay: readonly OverlayFile[];
+  /** True if the shared paths exist, and `overlay` has only the `skeletonFiles`. */
+  readonly isSkeletonOnly?: boolean;
   readonly homes: readonly WantedHome[];
 }
 
@@ -55,8 +58,8 @@ export interface HomesMade {
 const stagingName = '.farm-new-home';
 
 /** Creates missing homes, continuing after failures. */
-export async function makeHomes({ directory, overlay, homes }: HomesRequest): Promise<HomesMade> {
-  const images = new Images(directory, overlay);
+export async function makeHomes({ directory, overlay, isSkeletonOnly, homes }: HomesRequest): Promise<HomesMade> {
+  const images = new Images(directory, overlay, isSkeletonOnly ? skeletonPath : undefined);
   const made: string[] = [];
   const failed: HomesMade['failed'][number][] = [];
   const paths: HomesMade['paths'][number][] = [];
@@ -67,7 +70,7 @@ export async function makeHomes({ directory, overlay, homes }: HomesRequest): Pr
         failed.push({ user: home.user, code: 'image.damaged', error: `image ${home.image} has no list of its files` });
         continue;
       }
-      const leftOut = await makeShared(directory, home.shared, base);
+      const leftOut = isSkeletonOnly ? undefined : await makeShared(directory, home.shared, base);
       if (leftOut !== undefined) paths.push({ path: home.shared, image: home.image, leftOut });
       const isMade = inSharedPath(directory, home.shared, (top) =>
         makeBelow(top, top, home.within.split('/'), base, home),
@@ -105,7 +108,7 @@ function makeBelow(
   try {
     mkdirSync(fdPath(parent, stagingName), 0o700);
     inside(parent, stagingName, (fd) => {
-      fill(fd, base, resolveBasePath(base, 'etc/skel'), home);
+      fill(fd, base, resolveBasePath(base, skeletonPath), home);
       setOwnerAndSync(fd, home, 0o700);
     });
     // rename(2) would replace an empty directory created meanwhile.

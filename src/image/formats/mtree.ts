@@ -75,6 +75,14 @@ export function parseMtree(bytes: Buffer): ManifestEntry[] {
   return entries;
 }
 
+/** Cuts a manifest of `formatMtree` down to a directory's tree, and the directories above it. */
+export function mtreeWithin(bytes: Buffer, directory: string): Buffer {
+  const names = ['.', ...directory.split('/')].map((name) => RegExp.escape(escapeBytes(name)));
+  const start = names.reduceRight((below, name) => `${name}(?:/${below})?`, '\\S*');
+  const lines = bytes.toString('latin1').match(new RegExp(`^${start} .*`, 'gm')) ?? [];
+  return Buffer.from(lines.join('\n'), 'latin1');
+}
+
 function splitWord(word: string): [string, string] {
   const equals = word.indexOf('=');
   return equals < 0 ? [word, ''] : [word.slice(0, equals), word.slice(equals + 1)];

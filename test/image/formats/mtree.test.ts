@@ -3,7 +3,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { WireError } from '../../../src/base/errors.ts';
-import { formatMtree, type ManifestEntry, parseMtree } from '../../../src/image/formats/mtree.ts';
+import { formatMtree, type ManifestEntry, mtreeWithin, parseMtree } from '../../../src/image/formats/mtree.ts';
 import { untilTimeIsUp } from '../../support/fuzz.ts';
 
 const plain = {
@@ -177,4 +177,10 @@ describe('the image manifest', () => {
       '-rwsr-xr-x 2 0 0 3 ./usr/perl5',
     ]);
   });
+});
+
+test('a manifest is cut down to one tree and the directories above it', () => {
+  const paths = ['.', 'etc', 'etc/skel', 'etc/skel/.a b', 'etc/skel/.a b/c', 'etc/skeleton', 'etc/x', 'etc2', 'skel'];
+  const manifest = formatMtree(paths.map((path) => ({ ...plain, path, kind: 'directory', sha256: undefined })));
+  expect(parseMtree(mtreeWithin(manifest, 'etc/skel')).map(({ path }) => path)).toEqual(paths.slice(0, 5));
 });
