@@ -6,7 +6,7 @@ import { removeTree } from '../base/files/remove-tree.ts';
 import { runtimeDirectory } from '../base/installed/runtime.ts';
 import { syncDirectory } from '../base/journal/journal.ts';
 import { lentNodeDirectory } from '../config/directory.ts';
-import { lentOrigin } from '../image/build/overlay-archive.ts';
+import { lentOrigin } from '../image/build/overlay-files.ts';
 import { modeInRuntime, type RuntimeFiles } from '../image/distros/runtime.ts';
 import { fileBody } from '../vfs/base.ts';
 import type { OverlayFile } from '../vfs/graft.ts';

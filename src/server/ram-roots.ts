@@ -15,7 +15,7 @@ import {
 } from '../cluster/messages/server/overlay.ts';
 import { type Node, tagClient } from '../config/farm.ts';
 import { foldNames } from '../config/host-range.ts';
-import { listOverlay } from '../image/build/overlay-archive.ts';
+import { listOverlay, type NodeListing } from '../image/build/overlay-listing.ts';
 import type { StatusProblem } from '../nodes/machines/status.ts';
 import { disruptionCheck } from '../nodes/machines/status-response.ts';
 import type { Base } from '../vfs/base.ts';
@@ -28,8 +28,10 @@ type Parts = Pick<ServerContext, 'live' | 'images' | 'bootTracker' | 'clock'>;
 
 export class RamRoots {
   private readonly parts: Parts;
-  /** The digests of nodes' listings. Most requests need no more, and a listing takes a walk through the whole image. */
-  private digests = new WeakMap<Base, Map<string, string>>();
+  /** The nodes' listings for the published farm. */
+  private listings = new WeakMap<Base, Map<string, NodeListing>>();
+  /** The listings that each node may have: the one that it has named last, and the one that was current then. */
+  private readonly offered = new Map<string, readonly NodeListing[]>();
   private readonly lastRequests = new Map<string, { readonly at: number; readonly notes: OverlayRequest['notes'] }>();
   /** The nodes whose overlays were too large at their last listing. */
   private readonly oversized = new Set<string>();
@@ -37,7 +39,8 @@ export class RamRoots {
   constructor(parts: Parts) {
     this.parts = parts;
     parts.live.onPublish(() => {
-      this.digests = new WeakMap();
+      this.listings = new WeakMap();
+      for (const name of this.offered.keys()) if (!this.isFollowing(name)) this.offered.delete(name);
     });
   }
 
@@ -55,23 +58,26 @@ export class RamRoots {
     return { kind: 'error', status: 403, message: `the request is not encrypted with the key of ${node.name}` };
   }
 
-  private replyTo({ version, digest, files }: OverlayRequest, node: Node): OverlayReply | undefined {
+  private replyTo({ version, digest, known, files }: OverlayRequest, node: Node): OverlayReply | undefined {
     const { images, bootTracker } = this.parts;
     // `farm image gc` does not spare the version of a root in RAM, since the node has its own copy.
     const own = images.exists(version) ? images.base(version) : undefined;
     const base = own ?? images.base(bootTracker.sessions.nextVersion(node) ?? version);
     if (base === undefined) return undefined;
-    const digests = this.digests.get(base) ?? new Map<string, string>();
-    if (files === undefined && digests.get(node.name) === digest) return {};
-    // Today's agent must not replace one that runs on an outdated image's own Node.js.
-    const { listing, read } = this.list(base, node, own !== undefined && !images.lacksNode(version));
-    this.digests.set(base, digests.set(node.name, listing.digest));
-    if (listing.digest !== digest) return { listing };
-    return files === undefined ? {} : { files: [...new Set(files)].map((index) => read(index).toString('base64')) };
+    const listing = this.listings
+      .getOrInsertComputed(base, () => new Map())
+      // Today's agent must not replace one that runs on an outdated image's own Node.js.
+      .getOrInsertComputed(node.name, () => this.list(base, node, own !== undefined && !images.lacksNode(version)));
+    const earlier = [listing, ...(this.offered.get(node.name) ?? [])].find((each) => each.digest === known);
+    this.offered.set(node.name, earlier === undefined ? [listing] : [earlier, listing]);
+    if (listing.digest !== digest)
+      return earlier === undefined ? { listing: listing.whole() } : { changes: listing.changesSince(earlier) };
+    if (files === undefined) return {};
+    return { files: [...new Set(files)].map((index) => listing.read(index).toString('base64')) };
   }
 
   /** A revoked key must arrive even if the other files cannot. */
-  private list(base: Base, node: Node, followsAll: boolean): ReturnType<typeof listOverlay> {
+  private list(base: Base, node: Node, followsAll: boolean): NodeListing {
     const client = tagClient(this.parts.live.published.farm, node);
     const unpacked = this.parts.images.unpackedPaths(base.version);
     this.oversized.delete(node.name);

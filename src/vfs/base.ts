@@ -68,7 +68,7 @@ export class BaseDirectory {
   }
 
   /** The index that resolves a name to a client's tagged version. */
-  get tags(): Pick<TagIndex<DirectoryEntry>, 'candidates'> {
+  get tags(): Pick<TagIndex<DirectoryEntry>, 'candidates' | 'isTagged' | 'shownName'> {
     return this.index;
   }
 

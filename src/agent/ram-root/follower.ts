@@ -8,6 +8,7 @@ import { anyList, objectParser, optional, text } from '../../base/json/schemas.t
 import type { Log } from '../../base/log.ts';
 import { acceptedText, requestText } from '../../base/network/http-request.ts';
 import {
+  contentDigest,
   decryptMessage,
   encryptMessage,
   listingPath,
@@ -21,6 +22,7 @@ import {
   overlayUpdatePath,
   readListing,
   readOverlayReply,
+  updatedListing,
 } from '../../cluster/messages/server/overlay.ts';
 import { atPlace, type FileCopy, readPlace, writePlace } from './files.ts';
 import { type Change, changesBetween, judgeChange, type Verdict } from './plan.ts';
@@ -29,6 +31,9 @@ import { type Change, changesBetween, judgeChange, type Verdict } from './plan.t
 const replacedDirectory = 'var/lib/farm/replaced';
 /** Files are in base64 twice, and a listing may be longer than they are. */
 const limits = { timeoutMs: 60_000, maxResponseLength: 8 * maxRequestedBytes };
+
+/** The digest of a root that has followed a listing only in part. It fits none, so the server lists the files again. */
+const unfinishedDigest = '0'.repeat(64);
 
 /** The agent's additions to the stored listing. */
 const readNotes = objectParser(() => ({
@@ -52,6 +57,8 @@ export class OverlayFollower {
   private readonly options: FollowerOptions;
   /** For a kept file, this has the entry from which the node's version stems. */
   private given: OverlayListing;
+  /** The server's last listing. A restarted agent lacks it, since `given` may differ from it. */
+  private listed: OverlayListing | undefined;
   private kept: readonly string[];
   private replaced: readonly string[];
   private large: readonly string[];
@@ -61,9 +68,11 @@ export class OverlayFollower {
   constructor(options: FollowerOptions) {
     this.options = options;
     const stored = readFileSync(join(options.root, listingPath), 'utf8');
-    const { kept = [], replaced = [], large = [] } = readJson(stored, readNotes);
+    const { kept, replaced = [], large = [] } = readJson(stored, readNotes);
     this.given = readJson(stored, readListing);
-    this.kept = kept;
+    // A listing without notes is as overlay.tar has brought it.
+    this.listed = kept === undefined ? this.given : undefined;
+    this.kept = kept ?? [];
     this.replaced = replaced;
     this.large = large;
   }
@@ -71,7 +80,9 @@ export class OverlayFollower {
   /** Asks the server once, and applies what has changed. A failure is logged, and the next call tries again. */
   async update(): Promise<void> {
     try {
-      const { listing } = await this.ask(this.given.digest);
+      const reply = await this.ask(this.given.digest);
+      const listing = updatedListing(this.listed, reply);
+      this.listed = listing ?? this.listed;
       if (listing !== undefined) await this.follow(listing);
       this.failure = undefined;
     } catch (error) {
@@ -105,8 +116,7 @@ export class OverlayFollower {
         failures.push(`/${path}: ${errorMessage(error)}`);
       }
     }
-    // With the old digest, the server sends the listing again.
-    const { digest } = failures.length === 0 ? listing : this.given;
+    const digest = failures.length === 0 ? listing.digest : unfinishedDigest;
     this.given = { version: this.given.version, digest, entries: [...entries.values()] };
     this.kept = kept;
     this.large = visible.filter(isLarge).map(({ path }) => path);
@@ -168,10 +178,15 @@ export class OverlayFollower {
         listing.digest,
         batch.map(([index]) => index),
       );
-      for (const [position, [, { path }]] of batch.entries()) {
-        const content = reply.files?.[position];
-        if (content === undefined) return undefined;
-        contents.set(path, Buffer.from(content, 'base64'));
+      for (const [position, [, { path, content }]] of batch.entries()) {
+        const encoded = reply.files?.[position];
+        if (encoded === undefined) return undefined;
+        const bytes = Buffer.from(encoded, 'base64');
+        if (contentDigest(bytes) !== content) {
+          this.listed = undefined;
+          throw new Error(`the server has sent another /${path} than it has listed`);
+        }
+        contents.set(path, bytes);
       }
     }
     return contents;
@@ -186,7 +201,7 @@ export class OverlayFollower {
       large: shortened(this.large),
       failure: this.failure,
     };
-    const body = encryptMessage(key, { version: this.given.version, digest, files, notes });
+    const body = encryptMessage(key, { version: this.given.version, digest, known: this.listed?.digest, files, notes });
     const response = await requestText({ host, port, method: 'POST', path: overlayUpdatePath, body, ...limits });
     const reply = decryptMessage(key, acceptedText(response), body);
     if (reply === undefined) throw new Error("the reply is not the server's answer to this request");

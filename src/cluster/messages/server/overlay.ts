@@ -3,7 +3,7 @@
 // The files include password hashes and private keys, and any user of the node can send from its address. So requests and
 // replies are both encrypted and authenticated, with a key that follows from the node's /etc/farm/key. A reply is bound
 // to its request, so that nobody can bring a revoked key back by replaying an old one.
-import { createCipheriv, createDecipheriv, createHash, randomBytes } from 'node:crypto';
+import { createCipheriv, createDecipheriv, hash, randomBytes } from 'node:crypto';
 import * as z from 'zod/mini';
 import {
   anyList,
@@ -64,12 +64,25 @@ export const readListing = objectParser(() => ({
 }));
 export type OverlayListing = ReturnType<typeof readListing>;
 
+/** The difference between a listing and the one that the request has named as `known`. */
+const readChanges = objectParser(() => ({
+  /** The digest of that earlier listing. */
+  since: digest(),
+  /** The new listing, with only the entries that are new or have changed. */
+  listing: readListing.schema,
+  /** The paths whose earlier entries no longer hold. */
+  removed: anyList(text),
+}));
+export type ListingChanges = ReturnType<typeof readChanges>;
+
 const reportedPaths = () => listOf(maxReportedPaths, textUpTo(maxReportedLength));
 
 export const readOverlayRequest = objectParser(() => ({
   version: textMatching(/^[\w.-]{1,100}\/[0-9a-f]{12}$/),
-  /** The digest of the last listing that the node has. */
+  /** The digest of the last listing that the node has followed. */
   digest: digest(),
+  /** The digest of a listing that the node has whole, so that the changes since then suffice. */
+  known: optional(digest()),
   /** Asks for the contents of these entries of that listing, by index. */
   files: optional(listOf(maxRequestedFiles, integer)),
   /** The text that `farm status` shows for the node. */
@@ -85,15 +98,33 @@ export const readOverlayRequest = objectParser(() => ({
 }));
 export type OverlayRequest = ReturnType<typeof readOverlayRequest>;
 
-/** A reply has the listing if that differs from the request's, and else the requested files, in base64. */
+/** A reply has the listing or its changes if that differs from the request's, and else the requested files, in base64. */
 export const readOverlayReply = objectParser(() => ({
   listing: optional(readListing.schema),
+  changes: optional(readChanges.schema),
   files: optional(anyList(anyText)),
 }));
 export type OverlayReply = ReturnType<typeof readOverlayReply>;
 
+/** Returns the whole listing that a reply brings, if any. Throws if its changes are not those since `known`. */
+export function updatedListing(
+  known: OverlayListing | undefined,
+  { listing, changes }: OverlayReply,
+): OverlayListing | undefined {
+  if (changes === undefined) return listing;
+  if (changes.since !== known?.digest) throw new Error('the reply has the changes of another listing');
+  const outdated = new Set([...changes.removed, ...changes.listing.entries.map(({ path }) => path)]);
+  const entries = [...known.entries.filter(({ path }) => !outdated.has(path)), ...changes.listing.entries];
+  return { ...changes.listing, entries: entries.sort(byPath) };
+}
+
+/** The order of a listing. */
+export function byPath(one: { readonly path: string }, other: { readonly path: string }): number {
+  return one.path < other.path ? -1 : 1;
+}
+
 export function contentDigest(bytes: Buffer | string): string {
-  return createHash('sha256').update(bytes).digest('hex');
+  return hash('sha256', bytes);
 }
 
 const nonceBytes = 12;
