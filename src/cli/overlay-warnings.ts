@@ -2,19 +2,14 @@
 import { parseFarm } from '../config/config.ts';
 import type { EditedConfig } from '../config/edit/edit-config.ts';
 import type { Farm } from '../config/farm.ts';
-import { trialOverlay } from '../overlays/farm-overlay.ts';
-import { builtinOverlays } from './package.ts';
+import { type FarmOverlay, trialOverlay } from '../overlays/farm-overlay.ts';
 import { formatOverlayError } from './text.ts';
 
 /** Sets exit status 2 if there are new errors. The edit is not undone. */
 export function warnOfOverlayErrors(directory: string, { farm, before }: EditedConfig): void {
-  const now = trialOverlay(withSampleUsers(farm), directory, builtinOverlays).faults;
+  const now = ownFaults(farm, directory);
   if (now.length === 0) return;
-  const known = new Map(
-    trialOverlay(withSampleUsers(parseFarm(before, directory)), directory, builtinOverlays).faults.map(
-      ({ file, count }) => [file, count],
-    ),
-  );
+  const known = new Map(ownFaults(parseFarm(before, directory), directory).map(({ file, count }) => [file, count]));
   const newErrors = now.filter(({ file, count }) => count > (known.get(file) ?? 0));
   if (newErrors.length === 0) return;
   process.stderr.write(
@@ -23,7 +18,12 @@ export function warnOfOverlayErrors(directory: string, { farm, before }: EditedC
   process.exitCode = 2;
 }
 
-/** Each user has seven files or more to render. */
+/** Leaves out the built-in templates, which suit every valid farm, and take longer to compile than an edit takes. */
+function ownFaults(farm: Farm, directory: string): FarmOverlay['faults'] {
+  return trialOverlay(withSampleUsers(farm), directory, []).faults;
+}
+
+/** The most users with the same keys for whom a template is tried. */
 const maxUsersOfOneKind = 200;
 
 /** Thins out a large school. A template fails for the values that a user lacks, so users with the same keys are alike. */
