@@ -87,7 +87,7 @@ function loginsByTag(files: Files, root: RootView): ReadonlyMap<string, RootLogi
   const ofImage = [...sshdMainFiles, ...sshdDropInDirectories.flatMap((directory) => root.glob(`${directory}/*`))];
   const plain = new Map(ofImage.filter((path) => root.has(path)).map((path) => [path, root.text(path) ?? '']));
   const byTag = new Map([['', plain]]);
-  for (const file of files) {
+  for (const file of files.filter(({ path }) => path.includes('/sshd_config'))) {
     const [path = ''] = file.path.split('$$');
     if (!sshdMainFiles.includes(path) && !sshdDropInDirectories.includes(posix.dirname(path))) continue;
     const tag = file.path.slice(path.length);

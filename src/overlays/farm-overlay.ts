@@ -13,6 +13,7 @@ import {
   sortedFiles,
   sourceRenderer,
 } from '../templating/render.ts';
+import type { RenderMemory } from '../templating/render-memory.ts';
 import { pathOnNode, readOverlaySources } from '../templating/sources.ts';
 import type { OverlayFile } from '../vfs/graft.ts';
 import { unknownOwners } from './file-owners.ts';
@@ -55,6 +56,7 @@ export interface FarmOverlayOptions {
   readonly hostKey: (node: string) => HostKey;
   /** The last good sources (`good`) from the previous render. */
   readonly before?: ReadonlyMap<string, OverlaySource>;
+  readonly memory?: RenderMemory | undefined;
 }
 
 const lastGood = 'the last good version of this file';
@@ -63,7 +65,7 @@ const rest = 'this file where it can be rendered';
 
 /** Never throws `FarmError` for an overlay file: one bad file must not stop the server. */
 export function renderFarmOverlay(options: FarmOverlayOptions): FarmOverlay {
-  const { farm, directory, builtinOverlays, key, hostKey, before = new Map() } = options;
+  const { farm, directory, builtinOverlays, key, hostKey, before = new Map(), memory } = options;
   const faults = new Map<string, FarmOverlay['faults'][number]>();
   const recordProblem = (file: string, cause: FarmError, kept: string, more = 0): void => {
     // A line end in the name would pass for a line of farm's.
@@ -83,7 +85,8 @@ export function renderFarmOverlay(options: FarmOverlayOptions): FarmOverlay {
   const sources =
     map.instead === undefined ? read : [...read.filter((source) => pathOnNode(source) !== ownMapName), map.instead];
 
-  const render = sourceRenderer(templateValues(farm, key, map.text, hostKey));
+  const values = templateValues(farm, key, map.text, hostKey);
+  const render = sourceRenderer(values, memory?.begin(values));
   const builtin = new Map<string, OverlayFile>();
   const own = new Map<string, OverlayFile>();
   const good = new Map<string, OverlaySource>();

@@ -6,7 +6,8 @@
 //
 //   farm.yaml, overlays/ or the server's accounts change
 //     -> wait 100 ms for the rest of the editor's save
-//     -> read and render everything (reading.ts); the server does that in a worker process
+//     -> read and render everything (reading.ts); the server does that in a worker process, which renders only the
+//        accounts that have changed, and sends only the files that have (host/workers/farm-reader.ts)
 //     -> `correct` may edit farm.yaml, which is then read again (nodes/machines/address-follower.ts)
 //     -> replace the snapshot, and call the listeners
 //
@@ -38,7 +39,7 @@ import { configWarnings } from '../config/warnings.ts';
 import type { OverlaySource } from '../templating/render.ts';
 import type { OverlayFile } from '../vfs/graft.ts';
 import { type FarmOverlay, type OverlayProblem, ownerProblems } from './farm-overlay.ts';
-import { type PackedList, packList } from './packed-list.ts';
+import { isSameList } from './file-changes.ts';
 import { type FarmReading, type FarmReadRequest, readFarm } from './reading.ts';
 import type { Rejection } from './rejection.ts';
 import { unresolvedMounts } from './unresolved-mounts.ts';
@@ -85,8 +86,8 @@ export class LiveFarm {
   private trust: string | undefined;
   private readonly options: LiveFarmOptions;
   private current: Published;
-  /** The published farm's rendered files, if received in packed form. */
-  private packed: PackedList | undefined;
+  /** The published overlay. It stays the same list while its files do, so what is derived from it stays valid. */
+  private overlay: readonly OverlayFile[] = [];
   private overlayProblems: FarmOverlay['faults'] = [];
   /** The last good version of each overlay file, by its path. */
   private goodSources: ReadonlyMap<string, OverlaySource> = new Map();
@@ -123,13 +124,6 @@ export class LiveFarm {
     return this.rejection !== undefined;
   }
 
-  /** Returns the overlay of the published farm for another process. */
-  packedOverlay(): PackedList {
-    return this.packed === undefined
-      ? packList(this.current.overlay)
-      : [...this.packed, ...packList(this.options.programFiles)];
-  }
-
   /** Overlay files that are unusable for some or all nodes. */
   get faults(): readonly OverlayProblem[] {
     return this.currentProblems().map(({ cause: _, ...problem }) => problem);
@@ -162,8 +156,13 @@ export class LiveFarm {
   }
 
   private nextRequest(): FarmReadRequest {
-    const { directory, builtinOverlays, accounts, keepsHistory } = this.options;
     this.readAt = Date.now();
+    return this.request;
+  }
+
+  /** The request that would read the farm now. */
+  get request(): FarmReadRequest {
+    const { directory, builtinOverlays, accounts, keepsHistory } = this.options;
     return {
       directory,
       builtinOverlays,
@@ -191,7 +190,7 @@ export class LiveFarm {
 
   /** Logs warnings and new errors, and returns the farm to publish. */
   private applyReading(reading: FarmReading): Published {
-    const { farm, accountWarnings, warnings, files, map, faults, good, packed } = reading;
+    const { farm, accountWarnings, warnings, files, map, faults, good } = reading;
     const { programFiles, log } = this.options;
     for (const warning of accountWarnings) log('warn', 'users.doubtful', { warning });
     for (const warning of reading.historyWarnings) log('warn', 'users.history', { warning });
@@ -206,10 +205,11 @@ export class LiveFarm {
     this.overlayProblems = faults;
     this.goodSources = good;
     this.homeKeyNodes = new Set(reading.homeKeyNodes);
-    this.packed = packed;
     this.reuses = reading.reuses;
     this.trustInFile = reading.trustInFile;
-    return { farm, overlay: [...files, ...programFiles], openmosixMap: map.text, ...indexFarm(farm) };
+    const overlay = [...files, ...programFiles];
+    if (!isSameList(overlay, this.overlay)) this.overlay = overlay;
+    return { farm, overlay: this.overlay, openmosixMap: map.text, ...indexFarm(farm) };
   }
 
   /** Reloads and notifies listeners. On error, logs it and keeps the last valid farm. */

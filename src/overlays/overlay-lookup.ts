@@ -9,7 +9,9 @@ export function lookupAt(files: Iterable<OverlayFile>, path: string): (client: T
   const byPath = new Map<string, OverlayFile>();
   /** The entries of the directories on the way, with their stored paths. */
   const directories = new Map<string, TagIndex<string>>();
+  const start = names.slice(0, 2).join('/');
   for (const file of files) {
+    if (!file.path.startsWith(start) && !file.path.includes('$$')) continue;
     let above = '';
     for (const [depth, name] of file.path.split('/').entries()) {
       // A directive for a whole directory has no plain name.

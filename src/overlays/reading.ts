@@ -9,10 +9,12 @@ import { trustOf } from '../config/trust.ts';
 import { readServerAccounts } from '../config/users/server-account-files.ts';
 import { withServerAccounts } from '../config/users/server-accounts.ts';
 import type { OverlaySource } from '../templating/render.ts';
+import { RenderMemory } from '../templating/render-memory.ts';
+import type { OverlayFile } from '../vfs/graft.ts';
 import { type FarmOverlay, renderFarmOverlay } from './farm-overlay.ts';
+import { type FileChanges, fileChanges } from './file-changes.ts';
 import { hostKeys } from './host-keys.ts';
 import { rememberGivenLines } from './managed/given-lines.ts';
-import { type PackedList, packList } from './packed-list.ts';
 
 export interface FarmReadRequest {
   readonly directory: string;
@@ -36,12 +38,10 @@ export interface FarmReading extends FarmOverlay {
   readonly trustInFile: string;
   readonly accountWarnings: readonly string[];
   readonly historyWarnings: readonly string[];
-  /** `files` as received from a worker, if any. */
-  readonly packed?: PackedList;
 }
 
 /** Throws `FarmError` for anything but overlay file errors. */
-export function readFarm(request: FarmReadRequest): FarmReading {
+export function readFarm(request: FarmReadRequest, memory?: RenderMemory): FarmReading {
   const { directory, builtinOverlays, accounts, key, trust, before, keepsHistory = false } = request;
   const loaded = loadFarm(directory);
   const nfs = request.nfsdPaths === undefined ? loaded.nfs : { ...loaded.nfs, nfsdPaths: request.nfsdPaths };
@@ -53,7 +53,7 @@ export function readFarm(request: FarmReadRequest): FarmReading {
   const { farm, reuses, warnings: historyWarnings } = followEdits(merged, keepsHistory);
   const { warnings: rangeWarnings } = subordinateRanges(farm, keepsHistory);
   const keys = hostKeys(directory, key);
-  const overlay = renderFarmOverlay({ farm, directory, builtinOverlays, key, hostKey: keys.of, before });
+  const overlay = renderFarmOverlay({ farm, directory, builtinOverlays, key, hostKey: keys.of, before, memory });
   keys.save();
   const faults = overlay.faults.map(({ cause: { code, message }, ...fault }) => ({
     ...fault,
@@ -71,8 +71,19 @@ export function readFarm(request: FarmReadRequest): FarmReading {
   };
 }
 
-/** Returns the files in chunks: 1,000 nodes have 5,000, too many to unpack at once. */
-export function readPackedFarm(request: FarmReadRequest): Omit<FarmReading, 'files'> & { readonly packed: PackedList } {
-  const { files, ...rest } = readFarm(request);
-  return { ...rest, packed: packList(files) };
+/** A reading whose files are given as the changes since the reader's last one. */
+export interface FarmChanges extends Omit<FarmReading, 'files'> {
+  readonly changes: FileChanges;
+}
+
+/** Returns a function that reads the farm again and again, and renders only the accounts that have changed. */
+export function farmChangesReader(): (request: FarmReadRequest) => FarmChanges {
+  const memory = new RenderMemory();
+  let last: readonly OverlayFile[] = [];
+  return (request) => {
+    const { files, ...rest } = readFarm(request, memory);
+    const changes = fileChanges(last, files);
+    last = files;
+    return { ...rest, changes };
+  };
 }

@@ -30,6 +30,10 @@ export function combineOverlays(
   const nodes = new Map(farm.nodes.map((node) => [node.name, node]));
   const warnings = new Map<string | undefined, string>();
   for (const file of builtin) {
+    if (!file.path.includes('$$')) {
+      files.getOrInsert(file.path, file);
+      continue;
+    }
     const [path = '', tag = ''] = file.path.split('$$');
     const rivals = versions.get(path);
     const node = nodes.get(tag.replace('HOST=', ''));

@@ -15,6 +15,7 @@ import type { ImageProblems } from '../image-store/image-faults.ts';
 import type { Images } from '../image-store/images.ts';
 import { makeImageHint } from '../image-store/make-image-hint.ts';
 import { imagesOf } from '../overlays/file-owners.ts';
+import { overlayLayout } from '../overlays/layout.ts';
 import type { FollowedFarm, Published } from '../overlays/live.ts';
 
 const pollIntervalMs = 2000;
@@ -39,6 +40,8 @@ export class ImageWatch {
   private timer: NodeJS.Timeout | undefined;
   /** The configuration and image file timestamps at the last check. */
   private checked: { readonly published: Published; readonly stamps: string } | undefined;
+  /** The images and the overlay's layout in which the last worker has found no fault. */
+  private sound: string | undefined;
   /** Problems from the last check. */
   private logged: ReadonlySet<string> = new Set();
   /** The version that each node would have booted at the last check. */
@@ -72,9 +75,13 @@ export class ImageWatch {
     if (this.checked?.published === published && this.checked.stamps === stamps) return;
     this.checked = { published, stamps };
     const isAnyBuilt = names.some((name) => this.images.current(name) !== undefined);
-    this.faults = isAnyBuilt
-      ? await runInWorker('imageFaults', { directory, names, overlay: published.overlay })
-      : noProblems;
+    const inputs = JSON.stringify([names, stamps, overlayLayout(published.overlay)]);
+    if (inputs !== this.sound) {
+      this.faults = isAnyBuilt
+        ? await runInWorker('imageFaults', { directory, names, overlay: published.overlay })
+        : noProblems;
+      this.sound = this.faults.damaged.length + this.faults.misplaced.length === 0 ? inputs : undefined;
+    }
     this.logProblems(published);
     const versions = nextVersions(published.farm);
     for (const { message, hint } of nodeIdChangeFindings(directory, this.versions, versions))

@@ -7,8 +7,8 @@ import type { Bottleneck } from '../config/disks/bottleneck.ts';
 import type { Obstacle } from '../config/disks/obstacle.ts';
 import type { Logins } from '../config/node-trust.ts';
 import type { TreeOutcome, TreeRequest } from '../conflicts/end.ts';
+import type { FileChanges } from '../overlays/file-changes.ts';
 import type { Published } from '../overlays/live.ts';
-import type { PackedList } from '../overlays/packed-list.ts';
 import type { NfsEvent } from '../protocols/nfs/exports.ts';
 import type { Mapping } from '../protocols/rpc/portmap/mappings.ts';
 
@@ -21,9 +21,10 @@ export interface Charge {
 /** The serializable part of the live configuration. The NFS process derives the rest. */
 export type Served = Pick<Published, 'farm' | 'overlay' | 'openmosixMap'>;
 
-/** `Served`, serialized once for all processes. */
+/** A new `Served`, for a process that has the one before. */
 export interface PackedServed {
-  readonly overlay: PackedList;
+  readonly overlay: FileChanges;
+  /** The other fields, serialized once for all processes. */
   readonly rest: Uint8Array;
 }
 

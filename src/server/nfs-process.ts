@@ -17,8 +17,8 @@ import { firstSharedOwner } from '../config/shared.ts';
 import { changeServedTree, withRefusal } from '../conflicts/end.ts';
 import * as features from '../features/index.ts';
 import { Images } from '../image-store/images.ts';
+import { applyingChanges } from '../overlays/file-changes.ts';
 import type { FollowedFarm, Published } from '../overlays/live.ts';
-import { unpackingList } from '../overlays/packed-list.ts';
 import { CompletedCalls } from '../protocols/nfs/completed-calls.ts';
 import type { NfsEvent } from '../protocols/nfs/exports.ts';
 import { claimedOwner, mountedPath } from '../protocols/nfs/routing.ts';
@@ -230,7 +230,8 @@ async function handleRequest(
 }
 
 async function republish(now: Running, { overlay, rest }: PackedServed): Promise<Running> {
-  const served: Served = { ...deserialize(rest), overlay: await runCooperatively(unpackingList(overlay)) };
+  const files = await runCooperatively(applyingChanges(now.farm.published.overlay, overlay));
+  const served: Served = { ...deserialize(rest), overlay: files };
   await now.images.prepareOverlay(served.overlay);
   now.farm.publish(served);
   return now;

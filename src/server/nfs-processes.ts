@@ -63,10 +63,10 @@ export class NfsProcesses {
     const { live, count, observe, hasRoot, log } = options;
     const relays = Array.from({ length: count }, (_, index) => nfsRelay(live.directory, index));
     this.workers = relays.map((_, index) => new NfsWorker(index, relays, live, { observe, hasRoot }, log));
-    live.onPublish(({ farm, openmosixMap }) => {
+    live.onPublish(({ farm, overlay, openmosixMap }) => {
       if (this.isClosed) return;
-      const packed = { rest: serialize({ farm, openmosixMap }), overlay: live.packedOverlay() };
-      for (const worker of this.workers) worker.publish(packed);
+      const rest = serialize({ farm, openmosixMap });
+      for (const worker of this.workers) worker.publish(overlay, rest);
     });
   }
 

@@ -11,6 +11,7 @@ import type { Log } from '../base/log.ts';
 import type { Obstacle } from '../config/disks/obstacle.ts';
 import type { Logins } from '../config/node-trust.ts';
 import { nodeProgram } from '../host/node-program.ts';
+import { fileChanges } from '../overlays/file-changes.ts';
 import type { LiveFarm, Published } from '../overlays/live.ts';
 import type { NfsEvent } from '../protocols/nfs/exports.ts';
 import { Relay } from '../protocols/rpc/process-relay.ts';
@@ -56,6 +57,8 @@ export class NfsWorker {
   private readonly mounts: MountCallbacks;
   private readonly log: Log;
   private child: ChildProcess | undefined;
+  /** The overlay that the process was last sent. */
+  private overlay: Served['overlay'] = [];
   private ready = false;
   private closing = false;
   private readonly waiting: Socket[] = [];
@@ -94,6 +97,7 @@ export class NfsWorker {
       );
     }
     this.child = child;
+    this.overlay = live.published.overlay;
     this.send({
       kind: 'start',
       index,
@@ -218,8 +222,9 @@ export class NfsWorker {
     this.send({ kind: 'release', address, why });
   }
 
-  publish(served: PackedServed): void {
-    this.send({ kind: 'published', served });
+  publish(overlay: Served['overlay'], rest: PackedServed['rest']): void {
+    this.send({ kind: 'published', served: { overlay: fileChanges(this.overlay, overlay), rest } });
+    this.overlay = overlay;
   }
 
   take(socket: Socket): void {

@@ -7,7 +7,7 @@ import type { BootPlan } from '../boot/plan.ts';
 import { stateDirectory } from '../config/directory.ts';
 import type { Node } from '../config/farm.ts';
 import { trustOf } from '../config/trust.ts';
-import { readFarmInWorker } from '../host/workers/run-in-worker.ts';
+import { FarmReader } from '../host/workers/farm-reader.ts';
 import { ImageParts } from '../image-store/image-parts.ts';
 import { Images } from '../image-store/images.ts';
 import { ModuleOptions } from '../image-store/module-options.ts';
@@ -44,6 +44,7 @@ interface StateCallbacks {
 }
 
 export class ServerState {
+  readonly reader = new FarmReader();
   readonly live: LiveFarm;
   readonly images: Images;
   readonly bootVersions: BootVersions;
@@ -61,7 +62,7 @@ export class ServerState {
   /** Throws `FarmError` if farm.yaml is invalid. */
   constructor(options: StateOptions, { hasLiveTunnel, versionPolicies }: StateCallbacks) {
     const { directory, only, log, clock } = options;
-    const live = new LiveFarm({ ...options, keepsHistory: true, readAgain: readFarmInWorker });
+    const live = new LiveFarm({ ...options, keepsHistory: true, readAgain: (request) => this.reader.read(request) });
     const images = new Images(directory, live.published.overlay);
     live.onPublish(({ overlay }) => images.replaceOverlay(overlay));
     this.options = options;

@@ -54,6 +54,7 @@ async function startServices(wiring: Wiring, options: FarmServerOptions, { core,
   if (!guards.some((guard) => guard.announcesAddresses)) core.push(announceAddresses(farm, log));
   core.push(watchAddresses(farm, log));
 
+  wiring.state.reader.prepare(live, log);
   live.watch();
   homeWatch.start();
   conflictWatch.start();

@@ -295,6 +295,7 @@ export class Wiring {
   stopWatching(): void {
     this.state.live.close();
     this.state.bmcs.close();
+    this.state.reader.close();
     this.page.close();
     this.imageWatch.close();
     this.conflictWatch.close();

@@ -49,12 +49,24 @@ export interface RenderedSource {
   readonly warning?: string | undefined;
 }
 
+/** Returns undefined if the template omits the file. */
+export type RenderScope = (scope: Scope) => OverlayFile | undefined;
+
+/** Returns the result of `render`, or an equal one. `render` passes each scope through what `watching` returns. */
+export type Reuse = (
+  source: OverlaySource,
+  render: (watching?: (render: RenderScope) => RenderScope) => RenderedSource,
+) => RenderedSource;
+
 /** Returns a renderer that reports errors alongside the successful files instead of throwing. */
-export function sourceRenderer(context: RenderContext): (source: OverlaySource) => RenderedSource {
+export function sourceRenderer(
+  context: RenderContext,
+  reuse: Reuse = (_source, render) => render(),
+): (source: OverlaySource) => RenderedSource {
   const scopes = scopesOf(context);
   return (source) => {
     try {
-      const rendered = renderSource(source, scopes);
+      const rendered = reuse(source, (watching) => renderSource(source, scopes, watching));
       return { ...rendered, warning: rendered.warning ?? scriptWarning(rendered.files[0]) };
     } catch (error) {
       if (!(error instanceof FarmError)) throw error;
@@ -98,7 +110,11 @@ export function sortedFiles(files: ReadonlyMap<string, OverlayFile>): readonly O
   return [...files.values()].sort((a, b) => (a.path < b.path ? -1 : 1));
 }
 
-function renderSource(source: OverlaySource, scopes: ReturnType<typeof scopesOf>): RenderedSource {
+function renderSource(
+  source: OverlaySource,
+  scopes: ReturnType<typeof scopesOf>,
+  watching = (render: RenderScope) => render,
+): RenderedSource {
   const { body, size, origin } = source;
   if (body.kind !== 'template') {
     return {
@@ -118,14 +134,18 @@ function renderSource(source: OverlaySource, scopes: ReturnType<typeof scopesOf>
   const loop = loopOf(nameText);
   const content = contentOf(file, loop, origin);
   const name = compile(nameText, origin);
+  const fileOf = watching(({ values, who }) => {
+    const rendered = apply(content, values, origin, who);
+    const path = rendered && apply(name, values, origin, who);
+    if (rendered === undefined || path === undefined) return undefined;
+    return { ...common, path: targetPath(source, path), body: rendered.body, size: rendered.size };
+  });
   const files: OverlayFile[] = [];
   let fault: RenderedSource['fault'];
-  for (const { values, who } of loop === undefined ? onlyScope(nameText, scopes) : scopes[loop]) {
+  for (const scope of loop === undefined ? onlyScope(nameText, scopes) : scopes[loop]) {
     try {
-      const { body: rendered, size: bytes } = apply(content, values, origin, who) ?? {};
-      const path = rendered === undefined ? undefined : apply(name, values, origin, who);
-      if (rendered !== undefined && path !== undefined && bytes !== undefined)
-        files.push({ ...common, path: targetPath(source, path), body: rendered, size: bytes });
+      const made = fileOf(scope);
+      if (made !== undefined) files.push(made);
     } catch (error) {
       if (!isPerScopeError(error)) throw error;
       fault = fault === undefined ? { error, more: 0 } : { error: fault.error, more: fault.more + 1 };

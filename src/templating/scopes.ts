@@ -27,6 +27,23 @@ export function loopOf(name: string): Loop | undefined {
   return name.includes('{{') ? 'node' : undefined;
 }
 
+const listOfLoop: Readonly<Record<Loop, keyof RenderContext>> = {
+  node: 'nodes',
+  interface: 'nodes',
+  network: 'networks',
+  user: 'users',
+  group: 'groups',
+  membership: 'memberships',
+};
+
+/** Returns the parts of the context that decide a template's scopes, and what they add to the common values. */
+export function scopeInputs(name: string): readonly (keyof RenderContext)[] {
+  const loop = loopOf(name);
+  if (loop !== undefined) return [listOfLoop[loop]];
+  // A tag may name a node, whose scope the template then gets.
+  return name.includes('$$') ? ['nodes'] : [];
+}
+
 /**
  * Values for one rendering, with a label for error messages. Shared by all templates, since there may be 10,000 nodes.
  */

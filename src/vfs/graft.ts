@@ -1,6 +1,6 @@
 // Merges rendered overlays into an image. The resulting `Base` shares unchanged objects with the image.
-import { createHash } from 'node:crypto';
-import { runToCompletion, type Steps } from '../base/steps.ts';
+import { createHash, hash } from 'node:crypto';
+import { forEach, runToCompletion, type Steps } from '../base/steps.ts';
 import { type Base, BaseDirectory, type BaseObject, type Content, firstOverlayId, firstPrivateId } from './base.ts';
 import { hashedTime } from './timestamp.ts';
 import type { DirectoryEntry, Name, ObjectId, Timestamp } from './tree.ts';
@@ -43,13 +43,10 @@ export function* grafting(image: Base, files: readonly OverlayFile[]): Steps<Gra
   const object = (id: ObjectId): BaseObject | undefined => changed.get(id) ?? image.object(id);
   const view: Base = { ...image, object };
 
-  const newId = (path: string): ObjectId => {
-    for (let salt = 0; ; salt++) {
-      const id =
-        firstOverlayId +
-        (createHash('sha256').update(`${path}\0${salt}`).digest().readUInt32BE(0) % (firstPrivateId - firstOverlayId));
-      if (!changed.has(id)) return id;
-    }
+  const newId = (path: string, first = hashedId(path, 0)): ObjectId => {
+    let id = first;
+    for (let salt = 1; changed.has(id); salt++) id = hashedId(path, salt);
+    return id;
   };
   const open = (id: ObjectId): Map<Name, DirectoryEntry> => {
     let names = children.get(id);
@@ -104,18 +101,23 @@ export function* grafting(image: Base, files: readonly OverlayFile[]): Steps<Gra
 
   let bytes = 0;
   const misplaced: Grafted['misplaced'][number][] = [];
-  for (const file of files) {
-    yield;
+  /** The directories that were found, by path. Only a file that replaces a name can change where a path leads. */
+  const parents = new Map<string, ObjectId>();
+  yield* forEach(files, (file) => {
     const slash = file.path.lastIndexOf('/');
-    const parent = directoryAt(slash < 0 ? '' : file.path.slice(0, slash), 0);
+    const above = slash < 0 ? '' : file.path.slice(0, slash);
+    const parent = parents.get(above) ?? directoryAt(above, 0);
     if (typeof parent === 'string') {
       misplaced.push({ file, why: parent });
-      continue;
+      return;
     }
-    const time = contentTime(file.body);
-    add(parent, objectFromOverlayFile(file, newId(file.path), parent, file.path.slice(slash + 1), time));
+    const name = file.path.slice(slash + 1);
+    if (open(parent).has(name)) parents.clear();
+    else parents.set(above, parent);
+    const { id, time } = hashes.getOrInsertComputed(file, hashesOf);
+    add(parent, objectFromOverlayFile(file, newId(file.path, id), parent, name, time));
     bytes += file.size;
-  }
+  });
   for (const [id, names] of children) {
     yield;
     const directory = object(id);
@@ -135,6 +137,18 @@ export function* grafting(image: Base, files: readonly OverlayFile[]): Steps<Gra
     totalBytes: image.totalBytes + bytes,
     misplaced,
   };
+}
+
+/** The hashes of each file. Most files stay the same objects when the overlays are rendered again. */
+const hashes = new WeakMap<OverlayFile, ReturnType<typeof hashesOf>>();
+
+function hashesOf({ path, body }: OverlayFile): { readonly id: ObjectId; readonly time: Timestamp } {
+  return { id: hashedId(path, 0), time: contentTime(body) };
+}
+
+function hashedId(path: string, salt: number): ObjectId {
+  const number = Number.parseInt(hash('sha256', `${path}\0${salt}`).slice(0, 8), 16);
+  return firstOverlayId + (number % (firstPrivateId - firstOverlayId));
 }
 
 /** Returns the target as a path from the root. */
@@ -183,11 +197,14 @@ function objectFromOverlayFile(
 
 /** NFS clients invalidate their caches exactly when the content changes (RFC 1813 4.11). */
 function contentTime(body: OverlayFile['body']): Timestamp {
-  const hash = createHash('sha256');
-  if (body.kind === 'bytes') hash.update(body.bytes);
-  else if (body.kind === 'symlink') hash.update(body.target);
-  else hash.update(body.path).update(`\0${body.stamp ?? ''}`);
-  return hashedTime(hash.digest());
+  if (body.kind !== 'file')
+    return hashedTime(hash('sha256', body.kind === 'bytes' ? body.bytes : body.target, 'buffer'));
+  return hashedTime(
+    createHash('sha256')
+      .update(body.path)
+      .update(`\0${body.stamp ?? ''}`)
+      .digest(),
+  );
 }
 
 /** The time changes exactly when the entries do, or the image's time of the directory. */

@@ -9,26 +9,17 @@ import { fileURLToPath } from 'node:url';
 import { deserialize, serialize } from 'node:v8';
 import { Worker } from 'node:worker_threads';
 import { FarmError, unlessError } from '../../base/errors.ts';
-import { runCooperatively } from '../../base/steps.ts';
-import { unpackingList } from '../../overlays/packed-list.ts';
-import type { FarmReading, FarmReadRequest } from '../../overlays/reading.ts';
-import type { OverlayFile } from '../../vfs/graft.ts';
 import { nodeProgram } from '../node-program.ts';
 import { smallProcess } from './small-heap.ts';
 import type { WorkerOutcome, WorkerTasks } from './worker-tasks.ts';
 
-const program = new URL('../farm/worker.js', import.meta.url);
+export const program = new URL('../farm/worker.js', import.meta.url);
 
 /**
  * A process returns all its memory, whereas malloc keeps 10 to 30 MB of a thread's. But it could outlive a killed
  * server, so the other tasks, which may need to be the only writer, get a thread.
  */
-const processTasks: ReadonlySet<keyof WorkerTasks> = new Set([
-  'readPackedFarm',
-  'imageFaults',
-  'scanForConflicts',
-  'changePasswords',
-]);
+const processTasks: ReadonlySet<keyof WorkerTasks> = new Set(['imageFaults', 'scanForConflicts', 'changePasswords']);
 
 /** These leave the CPU to DHCP and NFS, also while they load their modules. */
 const backgroundTasks: ReadonlySet<keyof WorkerTasks> = new Set(['scanForConflicts']);
@@ -48,13 +39,13 @@ async function runInThread(task: Buffer): Promise<Buffer> {
   return outcome;
 }
 
-/**
- * Pauses do not matter to the process, so it collects garbage in the way that needs the least memory. It is detached,
- * so that Ctrl-C at the server's terminal does not fail the task.
- */
+/** Pauses do not matter to a worker process, so it collects garbage in the way that needs the least memory. */
+export const workerFlags = ['--single-threaded', '--no-incremental-marking'];
+
+/** The process is detached, so that Ctrl-C at the server's terminal does not fail the task. */
 async function runInProcess(task: Buffer, isBackground: boolean, abort: AbortSignal | undefined): Promise<Buffer> {
   const { execArgv, env } = smallProcess();
-  const args = ['--single-threaded', '--no-incremental-marking', ...execArgv, fileURLToPath(program)];
+  const args = [...workerFlags, ...execArgv, fileURLToPath(program)];
   const child = spawn(nodeProgram(), args, { env, detached: true, signal: abort });
   if (isBackground && child.pid !== undefined) lowerPriority(child.pid);
   await once(child, 'spawn');
@@ -79,14 +70,13 @@ export async function runInWorker<Name extends keyof WorkerTasks>(
   const bytes = await (processTasks.has(name)
     ? runInProcess(task, backgroundTasks.has(name), abort)
     : runInThread(task));
-  const outcome: WorkerOutcome<Awaited<ReturnType<WorkerTasks[Name]>>> = deserialize(bytes);
+  return resultOf<Awaited<ReturnType<WorkerTasks[Name]>>>(bytes);
+}
+
+/** Returns the result in a worker's serialized outcome, or throws its error. */
+export function resultOf<Result>(bytes: Uint8Array): Result {
+  const outcome: WorkerOutcome<Result> = deserialize(bytes);
   if (outcome.kind === 'done') return outcome.result;
   const { error } = outcome;
   throw new FarmError(error.code, error.message, error.hint);
-}
-
-/** Reads the farm in another process, and unpacks its files in steps. */
-export async function readFarmInWorker(request: FarmReadRequest): Promise<FarmReading> {
-  const reading = await runInWorker('readPackedFarm', request);
-  return { ...reading, files: await runCooperatively(unpackingList<OverlayFile>(reading.packed)) };
 }

@@ -2,13 +2,13 @@
 import type { FarmError } from '../../base/errors.ts';
 import type { scanForConflicts } from '../../conflicts/scan/scan-task.ts';
 import type { imageFaults } from '../../image-store/image-faults.ts';
-import type { readPackedFarm } from '../../overlays/reading.ts';
+import type { farmChangesReader } from '../../overlays/reading.ts';
 import type { changePasswords } from '../../users/change-passwords.ts';
 import type { makeHomes } from '../../users/make-homes.ts';
 
 /** A feature adds its tasks by `declare module`. */
 export interface WorkerTasks {
-  readonly readPackedFarm: typeof readPackedFarm;
+  readonly readFarmChanges: ReturnType<typeof farmChangesReader>;
   readonly imageFaults: typeof imageFaults;
   readonly scanForConflicts: typeof scanForConflicts;
   readonly changePasswords: typeof changePasswords;

@@ -1,4 +1,5 @@
-// The program of a worker process or thread: runs one task and sends its outcome.
+// The program of a worker process or thread: runs one task and sends its outcome. The process of farm-reader.ts runs
+// one for each message.
 
 import { deserialize, serialize } from 'node:v8';
 import { parentPort, workerData } from 'node:worker_threads';
@@ -9,9 +10,9 @@ import { limitHeapGrowth } from './small-heap.ts';
 import type { TaskLoaders, WorkerOutcome, WorkerTasks } from './worker-tasks.ts';
 
 const coreTasks: TaskLoaders = {
-  async readPackedFarm() {
+  async readFarmChanges() {
     await loadFeatureSettings();
-    return (await import('../../overlays/reading.ts')).readPackedFarm;
+    return (await import('../../overlays/reading.ts')).farmChangesReader();
   },
   imageFaults: async () => (await import('../../image-store/image-faults.ts')).imageFaults,
   scanForConflicts: async () => (await import('../../conflicts/scan/scan-task.ts')).scanForConflicts,
@@ -34,9 +35,12 @@ function taskOf(name: keyof WorkerTasks): Promise<WorkerTasks[keyof WorkerTasks]
   return load();
 }
 
+/** A task is loaded once, so it can remember its last run. */
+const loaded = new Map<keyof WorkerTasks, ReturnType<typeof taskOf>>();
+
 async function outcome(request: Uint8Array): Promise<WorkerOutcome<unknown>> {
   const { name, input } = deserialize(request);
-  const task = await taskOf(name);
+  const task = await loaded.getOrInsertComputed(name, taskOf);
   try {
     return { kind: 'done', result: await task(input) };
   } catch (error) {
@@ -47,9 +51,12 @@ async function outcome(request: Uint8Array): Promise<WorkerOutcome<unknown>> {
 
 export async function runWorker(): Promise<void> {
   useFeatures(Object.values(features));
-  if (parentPort === null) process.stdout.write(serialize(await outcome(Buffer.concat(await process.stdin.toArray()))));
-  else {
+  if (parentPort !== null) {
     limitHeapGrowth();
     parentPort.postMessage(serialize(await outcome(workerData)));
-  }
+  } else if (process.connected) {
+    // A small Buffer that is kept would keep its whole slab of the pool.
+    Buffer.poolSize = 0;
+    process.on('message', async (request: Uint8Array) => process.send?.(serialize(await outcome(request))));
+  } else process.stdout.write(serialize(await outcome(Buffer.concat(await process.stdin.toArray()))));
 }

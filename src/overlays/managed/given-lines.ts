@@ -68,6 +68,7 @@ export function rememberGivenLines(directory: string, overlay: readonly OverlayF
 function addLines(files: Map<string, readonly string[]>, overlay: readonly OverlayFile[]): boolean {
   let hasGrown = false;
   for (const { path: served, body } of overlay) {
+    if (!served.includes('$$') && !lineRules.has(served) && served !== farmKeysPath) continue;
     // Both files have the same keys, so one list serves for them.
     const path = served.replace(farmKeysPath, homeKeysPath);
     if (body.kind !== 'bytes' || !lineRules.has(path.split('$$')[0] ?? '')) continue;

@@ -5,6 +5,7 @@ import type { OverlayFile } from '../../vfs/graft.ts';
 import { lookupAt } from '../overlay-lookup.ts';
 
 export const homeKeysPath = 'root/.ssh/authorized_keys';
+const taggedHomeKeys = `${homeKeysPath}$$`;
 export const farmKeysPath = 'etc/ssh/farm_authorized_keys';
 /** The drop-in that makes sshd read `farmKeysPath`. The first Match block wins, so it sorts before others. */
 export const farmKeysSetting = 'etc/ssh/sshd_config.d/00-farm-root.conf';
@@ -27,7 +28,7 @@ export function lacksSshKeys(text: string): boolean {
 }
 
 function isHomeKeys({ path }: OverlayFile): boolean {
-  return path.split('$$')[0] === homeKeysPath;
+  return path === homeKeysPath || path.startsWith(taggedHomeKeys);
 }
 
 export function withText(file: OverlayFile, text: string): OverlayFile {
@@ -37,7 +38,8 @@ export function withText(file: OverlayFile, text: string): OverlayFile {
 
 /** Returns true for a version of authorized_keys in a tagged directory. */
 function isInTaggedDirectory(file: OverlayFile): boolean {
-  return !isHomeKeys(file) && file.path.replace(/\$\$[^$/]*\$\$(?=\/|$)/g, '') === homeKeysPath;
+  if (!file.path.includes('$$') || isHomeKeys(file)) return false;
+  return file.path.replace(/\$\$[^$/]*\$\$(?=\/|$)/g, '') === homeKeysPath;
 }
 
 /** Returns a version of farm's file that has the content of `source`, and is empty without one. */
