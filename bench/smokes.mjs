@@ -47,6 +47,7 @@ export const longSmokes = [
   'tree/run.mjs',
   'tree/run.mjs --nodes 3',
   'conflicts/run.mjs',
+  'growth/run.mjs',
   'page/run.mjs',
   'migration/run.mjs',
   'work/run.mjs',

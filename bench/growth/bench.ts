@@ -1,0 +1,147 @@
+// Measures edits, roots in memory, new homes and commands, in farms of several sizes.
+import { execFileSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { existsSync, mkdirSync, mkdtempDisposableSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { readKey } from '../../src/config/edit/key-file.ts';
+import { nodesKey } from '../../src/overlays/values.ts';
+import { command, sharedImages, top } from '../../test/support/farm-under-test.ts';
+import { makeImage } from '../../test/support/made-image.ts';
+import { medianAndRange } from '../support/median.ts';
+import { Follower } from './follower.ts';
+import { ServedFarm, serverAddress, sum, upTo } from './served-farm.ts';
+
+interface Options {
+  readonly sizes: readonly number[];
+  readonly followers: number;
+  readonly rounds: number;
+  readonly isTiny: boolean;
+  readonly against: string | undefined;
+}
+
+type Row = (what: string, values: readonly number[], decimals?: number) => void;
+
+const usersPerNode = 10;
+const usersPerClass = 25;
+const maxNewHomes = 100;
+
+const newHash = (): string => `$6$${randomBytes(8).toString('hex')}$${randomBytes(43).toString('hex')}`;
+
+/** Imports the nodes and users, and gives each user a password and an empty home. Returns the logins. */
+function fill(farm: ServedFarm, nodes: number, row: Row): readonly string[] {
+  const importList = (what: string, lines: readonly string[], ...more: readonly string[]): void => {
+    const list = join(farm.directory, `${what}.csv`);
+    writeFileSync(list, `${lines.join('\n')}\n`);
+    row(`\`farm ${what} import\`, s`, [farm.run(what, 'import', list, ...more).seconds]);
+  };
+  const hex = (value: number): string => value.toString(16).padStart(2, '0');
+  importList('node', ['name,mac', ...upTo(nodes).map((id) => `n${id},52:54:00:77:${hex(id >> 8)}:${hex(id & 255)}`)]);
+  const word = (number: number): string =>
+    String(number).replace(/\d/g, (digit, at) => `${'bdfgklmnrs'[Number(digit)]}${'aeiou'[at % 5]}`);
+  const people = upTo(nodes * usersPerNode).map(
+    (id) => `${word((id % 300) + 100)},${word(id + 10_000)},c${Math.floor(id / usersPerClass)}`,
+  );
+  importList('user', ['first name,last name,class', ...people], '--yes', '--no-password');
+  const logins: string[] = [];
+  farm.text = farm.text.replace(/^ {2}(\w+): \{ uid: \d+/gm, (start, login) => {
+    logins.push(login);
+    return `${start}, password: "${newHash()}"`;
+  });
+  for (const login of logins) mkdirSync(join(farm.directory, 'shared/home', login), { recursive: true });
+  return logins;
+}
+
+/** Returns the server's CPU time for the edit. */
+function edit(farm: ServedFarm, change: (text: string) => string, event = 'config.loaded'): Promise<number> {
+  return farm.costOf(() => {
+    farm.text = change(farm.text);
+  }, event);
+}
+
+const withComment = (text: string): string => `${text}# a comment\n`;
+const withPassword = (hash: string) => (text: string) => text.replace(/password: "[^"]*"/, () => `password: "${hash}"`);
+
+async function repeated(rounds: number, measure: (round: number) => Promise<number>): Promise<readonly number[]> {
+  const values: number[] = [];
+  for (const round of upTo(rounds)) values.push(await measure(round));
+  return values;
+}
+
+async function measureEdits(farm: ServedFarm, logins: readonly string[], rounds: number, row: Row): Promise<void> {
+  const comments = await repeated(rounds, () => edit(farm, withComment));
+  row('the reload after a comment, s', comments);
+  row('the reload after a new password, s', await repeated(rounds, () => edit(farm, withPassword(newHash()))));
+
+  const homes = logins.slice(0, maxNewHomes).map((login) => join(farm.directory, 'shared/home', login));
+  for (const home of homes) rmdirSync(home);
+  const withHomes = await edit(farm, withComment, 'homes.made');
+  if (homes.some((home) => readdirSync(home).length === 0)) throw new Error('a new home lacks the files of /etc/skel');
+  row(`${homes.length} new homes, without the reload, s`, [withHomes - Math.min(...comments)]);
+
+  const commands: number[] = [];
+  const reloads = await repeated(rounds, (round) => {
+    const mac = `52:54:00:78:00:${round.toString(16).padStart(2, '0')}`;
+    return farm.costOf(() => commands.push(farm.run('add-node', mac).seconds), 'config.loaded');
+  });
+  row('`farm add-node`, s', commands);
+  row('the reload after it, s', reloads);
+  row("the server's memory after these edits, MB", [farm.megabytes()], 0);
+}
+
+async function measureFollowers(farm: ServedFarm, count: number, row: Row): Promise<void> {
+  const { output, seconds } = farm.run('node', 'list', '--json');
+  row('`farm node list`, s', [seconds]);
+  const nodes: readonly { readonly address: string }[] = JSON.parse(output);
+  const key = nodesKey(readKey(farm.directory));
+  const followers = nodes.slice(0, count).map(({ address }) => new Follower(address, key, farm.version));
+  const update = (some: readonly Follower[], hash?: string) =>
+    farm.costOf(async () => {
+      for (const follower of some) {
+        const files = await follower.update();
+        if (hash !== undefined && !files.join().includes(hash)) throw new Error('a node has missed the new password');
+      }
+    });
+  await update(followers);
+  const hash = newHash();
+  await edit(farm, withPassword(hash));
+  for (const follower of followers) follower.bytes = 0;
+  const first = await update(followers.slice(0, 1), hash);
+  const others = await update(followers.slice(1), hash);
+  row(`${followers.length} roots in memory get a new password, s`, [first + others]);
+  row('of that, for the first node, s', [first]);
+  row('sent to each of them, kB', [sum(followers.map(({ bytes }) => bytes)) / followers.length / 1000], 1);
+}
+
+function makeNetwork(): void {
+  const commands = [
+    'link set lo up',
+    'link add lan0 up type bridge',
+    `address add ${serverAddress}/16 dev lan0`,
+    // The followers send from their nodes' addresses.
+    'route add local 10.77.0.0/16 dev lo',
+  ];
+  execFileSync('ip', ['-batch', '-'], { input: commands.join('\n') });
+}
+
+export async function bench({ sizes, followers, rounds, isTiny, against }: Options): Promise<void> {
+  // The image is copied by hard links, so the farms are on its disk.
+  using work = mkdtempDisposableSync(join(top, '.farm', 'growth-'));
+  const images = isTiny ? join(work.path, 'images') : sharedImages;
+  if (isTiny) await makeImage(images, { name: 'debian-13', files: { 'etc/skel/.profile': '' } });
+  makeNetwork();
+  console.log('| nodes | build | what | CPU time or size |\n|---:|---|---|---:|');
+  for (const nodes of sizes) {
+    for (const [name, program] of Object.entries({ this: command, ...(against !== undefined && { other: against }) })) {
+      const row: Row = (what, values, decimals = 2) =>
+        console.log(`| ${nodes} | ${name} | ${what} | ${medianAndRange(values, decimals)} |`);
+      const own = join(program, '../../.farm/images/debian-13');
+      const image = !isTiny && existsSync(join(own, 'current')) ? own : join(images, 'debian-13');
+      await using farm = new ServedFarm(program, join(work.path, `${name}-${nodes}`), image);
+      const logins = fill(farm, nodes, row);
+      await farm.serve();
+      row("the server's start, s", [farm.cpuSeconds()]);
+      await measureEdits(farm, logins, rounds, row);
+      await measureFollowers(farm, followers, row);
+    }
+  }
+}

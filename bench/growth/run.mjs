@@ -1,0 +1,35 @@
+// npm run bench:growth: measures what an edit of farm.yaml costs the server, and what commands cost, in CPU time. A farm
+// has ten users for each node. Needs root.
+//
+// Options: [--nodes 100,1000] [--followers 100] [--rounds 3] [--against PATH/TO/bin/farm] [--smoke]
+// --nodes: the sizes of the farms
+// --followers: the most nodes that follow the edits with a root in memory
+// --rounds: how often an edit is repeated
+// --against: another build, which is measured after this one, with its own .farm/images if it has any
+// --smoke: one round with 30 nodes and a tiny image
+
+import { flag, readOptions } from '../../scripts/options.mjs';
+import { bundle } from '../support/bundle.mjs';
+import { enterOwnNamespaces } from '../support/namespaces.mjs';
+import { prepare, refuse } from '../support/prepare.mjs';
+import { isSmoke, within } from '../support/smoke.mjs';
+
+const text = /** @type {const} */ ({ type: 'string' });
+const { values } = readOptions(import.meta.url, {
+  nodes: text,
+  followers: text,
+  rounds: text,
+  against: text,
+  smoke: flag,
+});
+const sizes = (values.nodes ?? (isSmoke ? '30' : '100,1000')).split(',').map(Number);
+const followers = Number(values.followers ?? 100);
+const rounds = Number(values.rounds ?? (isSmoke ? 1 : 3));
+if (![...sizes, followers - 1, rounds].every((count) => Number.isInteger(count) && count > 0))
+  refuse('--nodes, --followers and --rounds take whole numbers, and there must be two followers or more');
+
+await prepare({ needsRoot: true, packages: ['iproute2'], images: isSmoke ? [] : ['debian-13'] });
+enterOwnNamespaces();
+const { bench } = /** @type {typeof import('./bench.ts')} */ (await import(await bundle('growth/bench')));
+const options = { sizes, followers, rounds, isTiny: isSmoke, against: values.against };
+await within(isSmoke ? 480 : 7200, 'the server', bench(options));
