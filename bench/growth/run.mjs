@@ -14,12 +14,11 @@ import { enterOwnNamespaces } from '../support/namespaces.mjs';
 import { prepare, refuse } from '../support/prepare.mjs';
 import { isSmoke, within } from '../support/smoke.mjs';
 
-const text = /** @type {const} */ ({ type: 'string' });
 const { values } = readOptions(import.meta.url, {
-  nodes: text,
-  followers: text,
-  rounds: text,
-  against: text,
+  nodes: { type: 'string' },
+  followers: { type: 'string' },
+  rounds: { type: 'string' },
+  against: { type: 'string' },
   smoke: flag,
 });
 const sizes = (values.nodes ?? (isSmoke ? '30' : '100,1000')).split(',').map(Number);
