@@ -335,9 +335,11 @@ describe('farm doctor', () => {
     ]);
   });
 
-  it('omits ports that it could not probe', () => {
+  it('says that the server is not running, also if it could not probe a port', () => {
     const found = diagnose(farm, { ...well, ports: ports('TFTP', 'unknown') });
-    expect(found.filter(({ check }) => check === 'ports')).toEqual([]);
+    expect(found.filter(({ check }) => check === 'ports')).toEqual([
+      { check: 'ports', state: 'ok', message: 'not all tried; the server is not running' },
+    ]);
   });
 
   it.each([

@@ -96,6 +96,7 @@ export function portFindings(tried: readonly TriedPort[], serving: boolean): rea
   if (tried.every(({ found }) => found === 'free'))
     return [{ check: 'ports', state: 'ok', message: 'free; the server is not running' }];
   const taken = tried.filter(({ found }) => found === 'taken');
+  if (taken.length === 0) return [{ check: 'ports', state: 'ok', message: 'not all tried; the server is not running' }];
   return taken.map(({ protocol, port, service, hint }) => ({
     check: 'ports',
     state: 'bad',
