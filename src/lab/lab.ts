@@ -7,7 +7,7 @@ import { connect, type Socket } from 'node:net';
 import { resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { errorMessage, FarmError } from '../base/errors.ts';
+import { errorMessage, FarmError, unlessError } from '../base/errors.ts';
 import { installCommand } from '../base/installed/packages.ts';
 import type { RunOptions } from '../base/processes.ts';
 import { isInstalled, run } from '../base/processes.ts';
@@ -206,11 +206,26 @@ function attach(lab: LabProcess, plan: LabPlan): Lab {
   };
 }
 
-/** Returns the lab running in `directory`, or undefined. Removes stale files left by a killed lab. */
+/** Returns true in the lab's own pid namespace, whose first process names the plan. */
+function isInsideLab(directory: string): boolean {
+  const words = unlessError(['ENOENT', 'EACCES', 'EPERM'], () => readFileSync('/proc/1/cmdline', 'utf8'));
+  return words?.split('\0').includes(planFile(directory)) === true;
+}
+
+/**
+ * Returns the lab running in `directory`, or undefined. Removes stale files left by a killed lab. Throws `lab.running`
+ * inside the lab, where its recorded pid means nothing.
+ */
 export function findLab(directory: string): Lab | undefined {
   const top = resolve(directory);
   const found = readProcess(top);
   if (found === undefined) {
+    if (isInsideLab(top))
+      throw new FarmError(
+        'lab.running',
+        'a lab cannot be controlled from its own shell',
+        'leave that shell with: exit',
+      );
     tidy(top);
     return undefined;
   }

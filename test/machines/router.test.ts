@@ -45,3 +45,19 @@ it("it resolves names by the router's DNS, and reaches the internet", () => {
   expect(said).toMatch(/10\.11\.0\.254 +router\.lan/);
   expect(said).toContain(webSite.text);
 });
+
+it('farm lab refuses to work inside the lab, and leaves it reachable', async () => {
+  const inside = lab.exec(process.execPath, [command, '-C', directory, 'lab', 'status']);
+  await expect(inside).rejects.toThrow('a lab cannot be controlled from its own shell');
+  expect(farm(directory, 'lab', 'status')).toMatch(/^n1 +running /m);
+});
+
+it('farm power reaches its agent from outside the lab, also after a restart of the server', async () => {
+  await lab.killServe('SIGKILL');
+  expect(farm(directory, 'lab', 'status')).toContain('lab restart-server');
+  expect(farm(directory, 'lab', 'restart-server')).toMatch(/^farm serve: ready/);
+  const restartedAt = Date.now();
+  await waitForNodes(directory, [pc.name], ({ stage, lastSeen = 0 }) => stage === 'up' && lastSeen > restartedAt, 120);
+  expect(farm(directory, 'power', 'off', pc.name, '--soft')).toMatch(/^n1 +agent +told /);
+  await waitForNodes(directory, [pc.name], ({ stage }) => stage === 'leaving', 120);
+});

@@ -59,6 +59,15 @@ export function labCommand(): Command {
             table([['MACHINE', 'STATE', 'CONSOLE LOG'], ...machines.map(({ name, state, log }) => [name, state, log])]),
           );
           console.log(`farm serve: ${serve.state}, log ${serve.log}`);
+          if (serve.state === 'ended') console.log(`  start it again with: ${commandName()} lab restart-server`);
+        }),
+    )
+    .addCommand(
+      new Command('restart-server')
+        .description('start farm serve again, while the machines keep running')
+        .action(async (_options: unknown, command: Command) => {
+          const { serve } = await runningLab(directory(command)).restartServe();
+          console.log(`farm serve: ${serve.state}, log ${serve.log}`);
         }),
     )
     .addCommand(

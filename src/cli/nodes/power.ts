@@ -9,6 +9,7 @@ import { observeNode } from '../../nodes/jobs/observed-node.ts';
 import type { PowerCommand } from '../../power/command.ts';
 import { type PowerResult, runPowerCommand } from '../../power/power.ts';
 import { fetchStatus } from '../farm-status.ts';
+import { continueInLabNetwork } from '../lab/enter-network.ts';
 import { chosenNodes, type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
 import { farmDirectory, numberArgument } from '../options.ts';
 import { report } from '../report.ts';
@@ -63,6 +64,7 @@ export function powerCommand(): Command {
           '--interval works only with the actions on and cycle',
           'for example: farm power on all --interval 5',
         );
+      continueInLabNetwork(farmDirectory(command));
       const farm = loadFarm(farmDirectory(command));
       const nodes = chosenNodes(options, sets)(farm);
       const results = sparesUsers
