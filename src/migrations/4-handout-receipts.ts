@@ -81,9 +81,10 @@ function inferReceipts({ top, versionAt }: Homes, teacher: string, source: Compo
     const version = alike.length > 0 ? versionAt([teacher, ...source, ...path]) : undefined;
     if (version === undefined) return [];
     const isSame = ({ target }: { target: Components }): boolean => versionAt([...target, ...path]) === version;
-    if (!alike.some(isSame)) return [];
+    const firstSame = alike.find(isSame);
+    if (firstSame === undefined) return [];
     return copies
-      .filter((each) => each.copy.mtimeMs > stat.mtimeMs || isSame(each))
+      .filter((each) => each === firstSame || each.copy.mtimeMs > stat.mtimeMs || isSame(each))
       .map(({ target, copy }) => ({ target, key: digest(path.join('/')), version, at: Number(copy.mtimeMs) }));
   });
   const at = given.reduce((oldest, file) => Math.min(oldest, file.at), Date.now());
