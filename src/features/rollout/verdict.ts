@@ -68,10 +68,12 @@ function reportsFormerBoot({ askedAtUptime }: Turn, { presence, running }: NodeV
 }
 
 /** Notes that the boot in which the node was asked to restart is over. Only a later one is evidence. */
-function withBoot(turn: Turn, { stage, uptime }: NodeView): Turn {
+function withBoot(turn: Turn, { stage, running, uptime }: NodeView): Turn {
   const { askedAtUptime, ...rest } = turn;
   if (askedAtUptime === undefined) return turn;
-  return uptime < askedAtUptime || stage === 'kernel' || stage === 'root' ? rest : turn;
+  // A server that has just started has no report, and so no uptime.
+  const hasRestarted = running !== undefined && uptime < askedAtUptime;
+  return hasRestarted || stage === 'kernel' || stage === 'root' ? rest : turn;
 }
 
 /** Each failed trial is followed by another, which gets the full time. */

@@ -81,6 +81,12 @@ describe('a node that is up on the version', () => {
     expect([stepOf({}), stepOf({ uptime: agent.uptime - 1 })]).toEqual(['passed', 'restarting']);
   });
 
+  it('does not pass in the boot in which it was asked to restart, even if the server restarts', () => {
+    const unheard = view({}, { status: { name: 'n1', id: 1, address: '10.11.0.11', stage: 'up' } });
+    const after = judge({ ...turn, askedAtUptime: agent.uptime - 1 }, unheard, newVersion, situation).turn;
+    expect(stepOf({}, after)).toBe('restarting');
+  });
+
   it('waits for its trial, which wants a login screen, but not for ever', () => {
     const trial = { state: 'pending', failures: [], deadlineSeconds: 600 } as const;
     expect([stepOf({ trial }), stepOf({ trial }, late)]).toEqual(['restarting', 'failed']);
