@@ -1,5 +1,5 @@
 // Converts a capture of one client's NFSv3 TCP traffic, with any server, to a recording. Modifying operations are
-// omitted: a diskless boot has few, and they cannot be replayed.
+// omitted: a diskless boot has few, and they cannot be replayed. The rare READDIR becomes a READDIRPLUS.
 //
 // While the client boots: tcpdump -i eth1 -s 0 -B 65536 -w boot.pcap 'tcp port 2049'
 // Then: node bench/nfs/record.mjs boot.pcap > boot.txt
@@ -46,7 +46,7 @@ for (const { procedure, args, reply } of calls) {
       offset: args.readUInt32BE(next) * 2 ** 32 + args.readUInt32BE(next + 4),
       bytes: args.readUInt32BE(next + 8),
     });
-  } else operations.push({ operation, path });
+  } else operations.push({ operation: operation === 'readdir' ? 'readdirplus' : operation, path });
   if (procedure === readdirplus && ok) {
     for (let at = afterAttributes(reply, 4) + 8; reply.readUInt32BE(at) === 1;) {
       const name = opaqueAt(reply, at + 12);
