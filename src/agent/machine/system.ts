@@ -9,6 +9,8 @@ const bootingPollMs = 5000;
 const bootedPollMs = 30_000;
 /** A sound system in which no unit has started or ended is asked once in this many polls, for units without processes. */
 const unchangedPolls = 10;
+/** The first polls of a booted system, which always ask, since a roll-out watches its units then. */
+const firstPolls = 5;
 /** A boot that takes longer is asked what it waits for. */
 const slowBootMs = 20_000;
 /** systemctl hangs only if systemd does. */
@@ -59,7 +61,8 @@ export function watchSystem(onState: (state: SystemState) => void, signal: Abort
     const changedAt = statSync(units, { throwIfNoEntry: false })?.mtimeMs;
     const isUnchanged = last === 'running' && changedAt !== undefined && changedAt === unitsChangedAt;
     unitsChangedAt = changedAt;
-    if (!isUnchanged || ++polls % unchangedPolls === 0) report(await query([], systemctlTimeoutMs));
+    if (isUp(last ?? '')) polls++;
+    if (!isUnchanged || polls <= firstPolls || polls % unchangedPolls === 0) report(await query([], systemctlTimeoutMs));
     if (!signal.aborted) timer = setTimeout(() => void poll(), isUp(last ?? '') ? bootedPollMs : bootingPollMs);
   };
   signal.addEventListener('abort', () => clearTimeout(timer), { once: true });

@@ -46,7 +46,7 @@ test('failed units are queried and reported only for a degraded system', async (
   }
 });
 
-test('systemctl is not started again until a unit starts or ends', async () => {
+test('after the first minutes, systemctl is not started again until a unit starts or ends', async () => {
   const systemctl = fakeProgram('systemctl', "console.log('running');");
   const units = join(systemctl.directory, 'units');
   mkdirSync(units);
@@ -64,11 +64,13 @@ test('systemctl is not started again until a unit starts or ends', async () => {
   }
   watchSystem(() => {}, ending.signal, units);
   expect(await callsAfterPoll()).toBe(1);
-  vi.advanceTimersByTime(30_000);
-  expect(await callsAfterPoll()).toBe(1);
+  for (const calls of [2, 3, 4, 5, 6, 6]) {
+    vi.advanceTimersByTime(30_000);
+    expect(await callsAfterPoll()).toBe(calls);
+  }
   utimesSync(units, 1, 1);
   vi.advanceTimersByTime(30_000);
-  expect(await callsAfterPoll()).toBe(2);
+  expect(await callsAfterPoll()).toBe(7);
 });
 
 test('the serial console may appear arbitrarily late', () => {
