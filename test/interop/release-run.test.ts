@@ -51,7 +51,7 @@ function start(
     minutes: 1,
     words: ['sh', '-c', `cd .farm; printf '${name} ' >> ran; ${command}`],
   }));
-  const main = `import { testRelease } from '../.farm/run.mjs';
+  const main = `import { testRelease } from './.farm/run.mjs';
     process.exitCode = await testRelease({ ...${JSON.stringify({ top, checks, cores: 2, ...options })}, prepare() {} });`;
   const child = spawn(process.execPath, ['--input-type=module', '--eval', main], { cwd: top });
   onTestFinished(() => void child.kill());
