@@ -37,7 +37,7 @@ class ReaderProcess {
 
   constructor() {
     const { execArgv, env } = smallProcess(youngGenerationMiB);
-    // It is detached, so that Ctrl-C at the server's terminal does not fail a reading. It ends with its channel.
+    // The process ends with its channel. It is detached, so that Ctrl-C at the server's terminal fails no reading.
     this.child = fork(fileURLToPath(program), {
       execPath: nodeProgram(),
       execArgv: [...workerFlags, ...execArgv, heapGrowthFlag],
