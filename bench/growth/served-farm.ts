@@ -35,7 +35,8 @@ export class ServedFarm {
     this.program = program;
     this.directory = directory;
     const network = ['--interface', 'lan0', '--address', `${serverAddress}/16`, '--range', '10.77.1.1-10.77.99.250'];
-    execFileSync(process.execPath, [program, 'init', directory, '--no-sealed', ...network], { stdio: 'pipe' });
+    execFileSync(process.execPath, [program, 'init', directory, ...network], { stdio: 'pipe' });
+    this.text = this.text.replace(/^sealed: true/m, 'sealed: false');
     mkdirSync(join(directory, 'images'), { recursive: true });
     execFileSync('cp', ['-al', image, join(directory, 'images/debian-13')]);
     this.version = `debian-13/${readlinkSync(join(image, 'current'))}`;
