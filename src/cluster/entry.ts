@@ -247,9 +247,11 @@ export function writeSafeInteger(writer: ByteWriter, value: number): void {
 const bitsByFlags = new WeakMap<AdminFlags, number>();
 
 function flagBits(flags: AdminFlags): number {
-  return bitsByFlags.getOrInsertComputed(flags, () =>
-    flagNames.reduce((bits, name, bit) => bits | (flags[name] ? 1 << bit : 0), 0),
-  );
+  const known = bitsByFlags.get(flags);
+  if (known !== undefined) return known;
+  const bits = flagNames.reduce((sum, name, bit) => sum | (flags[name] ? 1 << bit : 0), 0);
+  bitsByFlags.set(flags, bits);
+  return bits;
 }
 
 /** The 64 combinations, made once each. */

@@ -62,7 +62,8 @@ export function watchSystem(onState: (state: SystemState) => void, signal: Abort
     const isUnchanged = last === 'running' && changedAt !== undefined && changedAt === unitsChangedAt;
     unitsChangedAt = changedAt;
     if (isUp(last ?? '')) polls++;
-    if (!isUnchanged || polls <= firstPolls || polls % unchangedPolls === 0) report(await query([], systemctlTimeoutMs));
+    if (!isUnchanged || polls <= firstPolls || polls % unchangedPolls === 0)
+      report(await query([], systemctlTimeoutMs));
     if (!signal.aborted) timer = setTimeout(() => void poll(), isUp(last ?? '') ? bootedPollMs : bootingPollMs);
   };
   signal.addEventListener('abort', () => clearTimeout(timer), { once: true });
