@@ -98,9 +98,12 @@ export function chooseNodes(rollout: Rollout, { nodes, now }: Situation): { roll
  * still runs that bad version, and its failure must not excuse the same one in the next version.
  */
 function knownFailuresOf(
-  { version, base, rejected, blamedUnits }: Rollout,
-  { running, failedUnits }: NodeView,
+  { version, base, rejected, blamedUnits, doubts }: Rollout,
+  { name, running, failedUnits }: NodeView,
 ): readonly string[] {
+  // A node that was lost may have failed units that no verdict has seen.
+  const before = doubts.find((doubt) => doubt.node === name && doubt.version === running)?.knownFailures;
+  if (before !== undefined) return before;
   const runsRejected = running !== undefined && running !== base && [version, ...rejected].includes(running);
   return runsRejected && version !== base ? failedUnits.filter((unit) => !blamedUnits.includes(unit)) : failedUnits;
 }

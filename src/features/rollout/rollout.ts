@@ -54,7 +54,9 @@ export const rolloutSchema = z.object({
   blamedUnits: z.array(z.string()).readonly().default([]),
   /** The nodes on which earlier roll-outs have stopped, with their versions. Each must pass before that version goes on. */
   doubts: z
-    .array(z.object({ node: z.string(), version: versionSchema }))
+    .array(
+      z.object({ node: z.string(), version: versionSchema, knownFailures: z.array(z.string()).readonly().optional() }),
+    )
     .readonly()
     .default([]),
   /** The nodes that did not run the version when the roll-out was done. Those that were off have no reason. */

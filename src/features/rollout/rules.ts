@@ -62,7 +62,9 @@ export function begin({ version, current, excluded, now }: StartOptions, previou
 /** Returns the failures that a roll-out leaves to the next ones: its own, and those that it has not cleared. */
 function doubtsAfter(rollout: Rollout): Rollout['doubts'] {
   const { version, turns, doubts } = rollout;
-  const failed = turns.flatMap(({ node, step }) => (step === 'failed' ? { node, version } : []));
+  const failed = turns.flatMap(({ node, step, knownFailures }) =>
+    step === 'failed' ? { node, version, knownFailures } : [],
+  );
   const isDecided = (node: string): boolean => ['passed', 'failed'].includes(turnOf(rollout, node)?.step ?? '');
   return [...failed, ...doubts.filter((doubt) => doubt.version !== version || !isDecided(doubt.node))].slice(
     0,

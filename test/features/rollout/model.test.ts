@@ -10,3 +10,13 @@ it(
   () => fc.assert(keepsPromises, { numRuns }),
   numRuns * 500,
 );
+
+it('a repeated roll-out does not excuse a unit that failed while its node was lost', () => {
+  const events = [
+    { kind: 'roll-out', choice: 0, minutes: 2 },
+    { kind: 'outage', choice: 0, minutes: 30 },
+    { kind: 'roll-out', choice: 0, minutes: 1 },
+  ] as const;
+  const setting = { fault: 'unit', firstFaulty: 0, startsAt: undefined } as const;
+  return fc.assert(keepsPromises, { numRuns: 1, examples: [[setting, [...events]]] });
+});
