@@ -64,7 +64,7 @@ function recordTeacher(
     const receipts = (sourcesByName.get(name) ?? []).flatMap((source) =>
       inferReceipts(homes, teacher, source, targets),
     );
-    // Of several folders with that name, the one that explains most of a pupil's files comes last, and so counts.
+    // A pupil's last receipt is the one that is saved, so the folder that explains most of her files is sorted last.
     receipts.sort(([, a], [, b]) => Object.keys(a.versions).length - Object.keys(b.versions).length);
     if (receipts.length > 0) save(fileOf(name), { pupils: Object.fromEntries(receipts) });
   }

@@ -15,7 +15,7 @@ import { type Loop, loopOf, type RenderContext, type Scope, scopeInputs } from '
 /** The loops over accounts. A node's values are too large for a key, and nodes share most of their renderings anyway. */
 const accountLoops: ReadonlySet<Loop | undefined> = new Set(['user', 'group', 'membership'] as const);
 
-/** One version of a template. */
+/** The record of a template's renderings, which a change of its bytes, name or mode discards. */
 interface Template {
   /** The names of all values that it has ever read. */
   readonly reads: Set<string | symbol>;

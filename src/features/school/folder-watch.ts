@@ -113,6 +113,6 @@ async function isArranged(
     return true;
   } catch (error) {
     if (systemCode(error) === undefined) throw error;
-    return false; // the worker mends or reports it
+    return false; // the worker repairs or reports it
   }
 }

@@ -1,7 +1,7 @@
 // Reads the farm for the server, in a worker process.
 //
 // Most of what a new process costs is loading its code, and rendering every account. So the process of a large farm
-// stays, with what it has rendered, and sends only the files that have changed. It reads all its inputs anew each time.
+// stays, with what it has rendered, and sends only the files that have changed. It reads all its inputs again each time.
 // A small farm saves that memory: its process ends after each reading.
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';

@@ -119,7 +119,7 @@ const crashHint = `mosctl has crashed. After an upgrade, an old agent cannot sta
 /** Node.js quotes the line at which a program has crashed, which in a bundle is the whole program. */
 const maxCrashLineLength = 200;
 
-/** Status 1 is mosctl's "no", which comes without a complaint. With one, it is the status of Node.js after a crash. */
+/** Status 1 is mosctl's "no", which prints no error. With an error text, it is the status of Node.js after a crash. */
 function explainCrash(result: CtlCommandResult): CtlCommandResult {
   if (result.status !== 1 || result.complaint === '') return result;
   const lines = result.complaint.split('\n').filter((line) => line !== '' && line.length <= maxCrashLineLength);
