@@ -51,7 +51,7 @@ modules:
   - usb-ethernet
   - keyboard
   - nfs
-  - squashfs   # for root: ram, with overlay
+  - squashfs   # for root: ram and stream, with overlay
   - overlay
   - disk       # for farm boot NODE reinstall
 

@@ -1,9 +1,10 @@
 // A node that announces itself as a peer and serves wrong bytes.
 import { randomBytes } from 'node:crypto';
-import { once } from 'node:events';
-import { createServer, type Server } from 'node:http';
+import { once, setMaxListeners } from 'node:events';
+import type { Server } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { errorMessage } from '../../src/base/errors.ts';
+import { pieceServer } from '../../test/support/piece-server.ts';
 import { withHttp } from './http.ts';
 import type { Host } from './network.ts';
 
@@ -23,15 +24,11 @@ export class Liar {
     const wrong = randomBytes(packBytes);
     this.pc = pc;
     this.peersUrl = new URL(`${packUrl}.peers`);
-    this.server = createServer((request, response) => {
-      const offset = Number(/^bytes=(\d+)-$/.exec(request.headers.range ?? '')?.[1] ?? 0);
-      const headers = {
-        'content-range': `bytes ${offset}-${packBytes - 1}/${packBytes}`,
-        'content-length': packBytes - offset,
-      };
+    this.server = pieceServer(wrong, (number, piece) => {
       this.requests += 1;
-      response.writeHead(206, headers).end(wrong.subarray(offset));
-    });
+      return { number, piece };
+    }).on('connection', (socket) => this.stopped.signal.addEventListener('abort', () => socket.destroy()));
+    setMaxListeners(0, this.stopped.signal);
   }
 
   /** Resolves after the first announcement. */
@@ -45,7 +42,6 @@ export class Liar {
   async stop(): Promise<void> {
     this.stopped.abort();
     this.server.close();
-    this.server.closeAllConnections();
     await this.announcing;
   }
 

@@ -32,9 +32,13 @@ export interface BootPlan {
   readonly consoleLogin?: boolean;
   /** Name of an initramfs with only some drivers. If absent, the node gets the whole one. */
   readonly partialInitramfs?: string | undefined;
-  /** `pack` names the image's boot pack. `ram` downloads the root file system as one file; `sha256` is in hex. */
+  /**
+   * `pack` names the image's boot pack. `ram` downloads the root file system as one file, and `stream` the pieces of it
+   * that are read. Checksums are in hex.
+   */
   readonly root:
     | { readonly kind: 'nfs'; readonly pack?: string }
+    | { readonly kind: 'stream'; readonly file: string; readonly piecesSha256: string }
     | {
         readonly kind: 'ram';
         readonly file: string;
@@ -71,6 +75,11 @@ export function scriptPath(node: string): string {
 /** Returns the path of the per-node overlay tar for a RAM root. */
 function overlayPath(node: string): string {
   return `/boot/${node}/overlay.tar`;
+}
+
+/** The same for a streamed root. The version in this path tells the server which one the node depends on. */
+function streamOverlayPath(image: BootPlan['image']): string {
+  return `/boot/stream/${image.name}/${image.version}/overlay.tar`;
 }
 
 /** Returns the boot server directory that holds an image's kernel, initramfs and loaders. */
@@ -145,6 +154,10 @@ function rootArgs(plan: BootPlan): readonly string[] {
   if (root.kind === 'nfs') {
     const pack = root.pack === undefined ? [] : [`farm.pack=${imagePath(plan.image)}/${root.pack}`];
     return [`farm.root=${plan.server}:${exportPath(plan.image)},nocto`, ...pack];
+  }
+  if (root.kind === 'stream') {
+    const options = `pieces=${root.piecesSha256},overlay=${streamOverlayPath(plan.image)}`;
+    return [`farm.root=stream:${httpBase(plan)}${imagePath(plan.image)}/${root.file},${options}`];
   }
   const url = `${httpBase({ ...plan, server: root.server ?? plan.server })}${imagePath(plan.image)}/${root.file}`;
   const peers = root.fromPeers === true ? ',peers=yes' : '';

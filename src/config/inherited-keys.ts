@@ -13,6 +13,9 @@ import { type FieldName, fieldName } from './key-fields.ts';
 import { inheritedOpenmosix, openmosixLines, openmosixSchema } from './openmosix-setting.ts';
 import { sizeSchema } from './quantities.ts';
 
+const rootKinds = ['nfs', 'ram', 'stream'] as const;
+export type RootKind = (typeof rootKinds)[number];
+
 interface InheritedKey<Schema extends z.ZodType, Value> {
   readonly schema: Schema;
   /** Returns the profile's value from those that are written, the most specific first. */
@@ -70,7 +73,7 @@ const inheritedKeys = {
   /** The image's name under `images/`. */
   image: nearest(imageSchema.meta({ public: true }), 'debian-13'),
   /** Whether the root is mounted by NFS or loaded into memory. */
-  root: nearest(z.enum(['nfs', 'ram']).meta({ public: true }), 'nfs'),
+  root: nearest(z.enum(rootKinds).meta({ public: true }), 'nfs'),
   /** Present if each boot starts from a clean image, with the paths that it keeps. */
   forget: merged({
     schema: forgetSchema.meta({ public: true }),

@@ -81,12 +81,15 @@ function commandLineWarnings({ nodes, httpPort }: Pick<Farm, 'nodes' | 'httpPort
   return [];
 }
 
+const sampleRoots = {
+  nfs: { kind: 'nfs', pack: 'boot.pack' },
+  ram: { kind: 'ram', file: 'root.squashfs', sha256: '0'.repeat(64), bytes: 1e9, fromPeers: true },
+  stream: { kind: 'stream', file: 'root.squashfs', piecesSha256: '0'.repeat(64) },
+} as const;
+
 function planOf({ name, mac, address, network, profile }: Node, httpPort: number): BootPlan {
   const image = { name: profile.image, version: '0'.repeat(12) };
-  const root =
-    profile.root === 'nfs'
-      ? ({ kind: 'nfs', pack: 'boot.pack' } as const)
-      : ({ kind: 'ram', file: 'root.squashfs', sha256: '0'.repeat(64), bytes: 1e9, fromPeers: true } as const);
+  const root = sampleRoots[profile.root];
   const { kernelArgs, loader, boot: action } = profile;
   return { node: name, mac, address, server: network.server, httpPort, image, kernelArgs, root, loader, action };
 }

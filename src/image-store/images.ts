@@ -4,6 +4,8 @@ import { join } from 'node:path';
 import { FarmError, systemCode, unlessError } from '../base/errors.ts';
 import { runCooperatively, runToCompletion, type Steps } from '../base/steps.ts';
 import { imagesDirectory, overlayDirectory } from '../config/directory.ts';
+import type { RootKind } from '../config/inherited-keys.ts';
+import { piecesSuffix } from '../image/boot/pieces.ts';
 import { RootView } from '../image/distros/root-view.ts';
 import { startsAgent } from '../image/distros/traits.ts';
 import { mtreeWithin, parseMtree } from '../image/formats/mtree.ts';
@@ -24,20 +26,22 @@ import { manifestOf, storedVersion } from './stored-images.ts';
 export type ImageVersion = string;
 
 /** An ability that an initramfs may lack, because of its kernel or a build without a compiler. */
-export type InitramfsFeature = 'usesPeers' | 'opensTunnel' | 'makesBond';
+export type InitramfsFeature = 'usesPeers' | 'streamsRoot' | 'opensTunnel' | 'makesBond';
 
 /** This pattern also prevents path traversal. */
 const versionPattern = /^[a-z0-9][a-z0-9._-]*\/[0-9a-f]{12}$/;
 
 const noPaths: ReadonlySet<string> = new Set();
 
-/** An image's root packed into one file, for nodes that run from RAM. */
+/** An image's root packed into one file, for nodes that stream it or run from RAM. */
 export interface PackedRoot {
   readonly file: string;
   readonly sha256: string;
   readonly bytes: number;
   /** False if it has closed files, so that only a booting node may get it. */
   readonly isPublic: boolean;
+  /** The checksum of its piece list. Absent if the version's initramfs cannot stream it. */
+  readonly piecesSha256?: string | undefined;
 }
 
 /** The parts of a manifest that each boot plan needs. */
@@ -101,12 +105,14 @@ export class Images {
     if (known !== undefined) return known.root;
     if (!versionPattern.test(version)) return undefined;
     const [image = '', id = ''] = version.split('/');
-    const content = manifestOf(storedVersion(image, id, join(this.directory, version))).contents[squashfsFile];
+    const { contents, initramfs } = manifestOf(storedVersion(image, id, join(this.directory, version)));
+    const content = contents[squashfsFile];
     const root = content && {
       file: squashfsFile,
       sha256: content.sha256,
       bytes: content.size,
       isPublic: this.bootFactsOf(version)?.isSplit === true || this.closedPathsOf(version)?.size === 0,
+      piecesSha256: initramfs?.streamsRoot ? contents[`${squashfsFile}${piecesSuffix}`]?.sha256 : undefined,
     };
     this.packed.set(version, { root });
     return root;
@@ -123,8 +129,8 @@ export class Images {
   }
 
   /** Returns the kernel arguments that a version needs with this kind of root. */
-  kernelArgs(version: ImageVersion, root: 'nfs' | 'ram'): readonly string[] {
-    return this.bootFactsOf(version)?.kernelArgs?.[root] ?? [];
+  kernelArgs(version: ImageVersion, root: RootKind): readonly string[] {
+    return this.bootFactsOf(version)?.kernelArgs?.[root === 'nfs' ? 'nfs' : 'ram'] ?? [];
   }
 
   /** Returns the files that a version's loaders/ lacks, or undefined if it has all. */

@@ -31,7 +31,7 @@ export function outdatedImageProblem(
   lends: boolean,
 ) {
   const lost = nodes.filter(
-    ({ profile }) => lacksNode && profile.image === image && (profile.root === 'ram' || !lends),
+    ({ profile }) => lacksNode && profile.image === image && (profile.root !== 'nfs' || !lends),
   );
   const effect =
     lost.length === 0 ? '' : `, and has no Node.js for the agent of ${foldNames(lost.map(({ name }) => name))}`;

@@ -27,6 +27,8 @@ export interface InitramfsFacts {
   readonly modprobe: readonly string[];
   /** True if it has farm-pack. */
   readonly usesPeers: boolean;
+  /** True if it can mount a streamed root. */
+  readonly streamsRoot: boolean;
   /** True if it can open the tunnel of a sealed farm. */
   readonly opensTunnel: boolean;
   /** True if it can put the boot NIC into a bond. */
@@ -64,7 +66,7 @@ export interface RootPart {
   /** The version of the runtime's Node.js. Absent if it has none. */
   readonly nodejs?: string | undefined;
   readonly kernel: { readonly release: string; readonly package: string; readonly packageVersion: string };
-  /** Kernel arguments that its nodes need, by their kind of root. Absent if they need none. */
+  /** Kernel arguments that its nodes need, by their kind of root; `ram` is for streamed roots too. Absent if they need none. */
   readonly kernelArgs?: Readonly<Record<'nfs' | 'ram', readonly string[]>> | undefined;
   /** The container image that was imported, with its digest. */
   readonly origin?: string | undefined;

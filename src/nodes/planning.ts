@@ -5,6 +5,7 @@ import { isSerialConsole, kernelArguments, maxCommandLineBytes, nextBoot } from 
 import { BootNics } from '../config/boot-nics.ts';
 import { bootBond } from '../config/devices/interfaces.ts';
 import type { Farm, Node } from '../config/farm.ts';
+import type { RootKind } from '../config/inherited-keys.ts';
 import { type NicInUse, placeClient, type Register } from '../config/places.ts';
 import type { Registry } from '../config/registry.ts';
 import { trustOf } from '../config/trust.ts';
@@ -32,7 +33,7 @@ export interface BootSources {
   /** Returns the file that holds the image's whole root; undefined if the image has none. */
   readonly packedRoot?: (image: BootPlan['image']) => PackedRoot | undefined;
   /** Returns the kernel arguments that the image needs. */
-  readonly imageArgs?: (image: BootPlan['image'], root: 'nfs' | 'ram') => readonly string[];
+  readonly imageArgs?: (image: BootPlan['image'], root: RootKind) => readonly string[];
   readonly parts?: Pick<ImageParts, 'hasPieces' | 'partialName' | 'commonName'>;
   /** Returns the modules that the node's initramfs needs, if they are known. */
   readonly modules?: (node: Node) => readonly string[] | undefined;
@@ -42,7 +43,7 @@ export interface BootSources {
   readonly moduleArgs?: (node: Node, version: string) => readonly string[];
 }
 
-/** Returns undefined if the image is not built, or lacks the packed root that a RAM root needs. */
+/** Returns undefined if the image is not built, or lacks what the node's kind of root needs. */
 export function bootPlan(farm: Farm, node: Node, sources: BootSources): BootPlan | undefined {
   const { profile, network } = node;
   const chosen = sources.version?.(node) ?? sources.images.current(profile.image);
@@ -100,9 +101,9 @@ function partialInitramfsOf(node: Node, version: string, sources: BootSources): 
 }
 
 function noPlanReason({ profile: { name, image, root } }: Node): string {
-  return root === 'nfs'
-    ? `its image ${image} is not built`
-    : `its image ${image} is not built, or has no squashfs, which profile ${name} needs`;
+  const unbuilt = `its image ${image} is not built`;
+  if (root === 'nfs') return unbuilt;
+  return `${unbuilt}, or ${root === 'ram' ? 'has no squashfs' : 'cannot be streamed'}, which profile ${name} needs`;
 }
 
 function rootOf(
@@ -115,7 +116,8 @@ function rootOf(
   if (kind === 'nfs') return hasPieces(bootPackFile) ? { kind, pack: bootPackFile } : { kind };
   const packed = packedRoot?.(image);
   if (packed === undefined) return undefined;
-  const { isPublic, ...file } = packed;
+  const { isPublic, piecesSha256, ...file } = packed;
+  if (kind === 'stream') return isPublic && piecesSha256 ? { kind, file: file.file, piecesSha256 } : undefined;
   // Peers serve anybody, and outside the tunnels.
   if (!isPublic) return { kind, ...file, server: trustOf(farm).serverAddress(network) };
   return { kind, ...file, fromPeers: hasPieces(file.file) };

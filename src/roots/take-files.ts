@@ -77,7 +77,7 @@ export function changesOf(
   });
   if (found.length === 0) {
     const hint =
-      root.node.profile.root === 'ram'
+      root.node.profile.root !== 'nfs'
         ? "the node's root is in memory, so the server does not have its changes"
         : `farm private diff ${node} shows all that it has changed`;
     throw new FarmError('overlay.unchanged', `${node} has changed nothing in ${top}`, hint);

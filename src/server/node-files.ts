@@ -13,6 +13,7 @@ import { readImageKey, signBytes } from '../image/sign.ts';
 import type { Images } from '../image-store/images.ts';
 import type { BootSessions } from '../nodes/machines/boot-sessions.ts';
 import type { OverlayAccess } from '../nodes/machines/overlay-access.ts';
+import type { StreamedRoots } from '../nodes/machines/streamed-roots.ts';
 import type { LiveFarm } from '../overlays/live.ts';
 
 /** Path of the image signing key (PEM), created by `farm image build --sign`. */
@@ -23,7 +24,8 @@ export const imageKeyFile = 'state/image-key';
  */
 export const reinstallFile = 'overlays/reinstall';
 
-const nodePath = /^\/boot\/(?:([a-z0-9-]+)|medium\/([\w.-]+\/[0-9a-f]{12}))\/(overlay\.tar|reinstall)(\.sig)?$/i;
+const nodePath =
+  /^\/boot\/(?:([a-z0-9-]+)|(medium|stream)\/([\w.-]+\/[0-9a-f]{12}))\/(overlay\.tar|reinstall)(\.sig)?$/i;
 
 const packedRootPath = /^\/images\/([\w.-]+\/[0-9a-f]{12})\/root\.squashfs$/;
 
@@ -43,12 +45,13 @@ interface NodeFileSources {
   readonly images: Images;
   readonly access: OverlayAccess;
   readonly sessions: BootSessions;
+  readonly streamedRoots: Pick<StreamedRoots, 'note'>;
 }
 
 /**
  * Serves `/boot/<node>/overlay.tar`, `/boot/<node>/reinstall` and their `.sig`, only to that node's address. Outside a
- * boot, the overlay has only world-readable files. Boot media use `medium/<image>/<version>` for `<node>`. Returns
- * undefined if not found. Throws `FarmError` `overlay.size`, `image.*`.
+ * boot, the overlay has only world-readable files. Boot media use `medium/<image>/<version>` for `<node>`, and streamed
+ * roots `stream/<image>/<version>`. Returns undefined if not found. Throws `FarmError` `overlay.size`, `image.*`.
  */
 export function nodeFile(sources: NodeFileSources, request: HttpRequest, client: Ipv4): HttpResponse | undefined {
   const node = sources.live.published.byAddress.get(client);
@@ -58,17 +61,17 @@ export function nodeFile(sources: NodeFileSources, request: HttpRequest, client:
 }
 
 function overlayOrProgram(
-  { live, images, access, sessions }: NodeFileSources,
+  { live, images, access, sessions, streamedRoots }: NodeFileSources,
   request: HttpRequest,
   node: Node,
 ): HttpResponse | undefined {
-  const [, name, ofMedium, file, suffix] = nodePath.exec(request.path) ?? [];
-  if (ofMedium === undefined && name !== node.name) return undefined;
-  if (ofMedium !== undefined && images.image(ofMedium) === undefined)
+  const [, name, source, named, file, suffix] = nodePath.exec(request.path) ?? [];
+  if (named === undefined && name !== node.name) return undefined;
+  if (source === 'medium' && named !== undefined && images.image(named) === undefined)
     return {
       kind: 'error',
       status: 410,
-      message: `the farm has no image ${ofMedium} any more, which this boot medium needs`,
+      message: `the farm has no image ${named} any more, which this boot medium needs`,
       hint: 'make the medium again: farm media iso --all',
     };
   const isSignature = suffix !== undefined;
@@ -78,7 +81,7 @@ function overlayOrProgram(
     return bytesOrSignature(live, isWithheld ? withheldProgram : program, isSignature);
   }
 
-  const version = ofMedium ?? sessions.nextVersion(node);
+  const version = named ?? sessions.nextVersion(node);
   const base = version === undefined ? undefined : images.base(version);
   if (base === undefined) return undefined;
   const withSecrets = isSignature ? access.wasGranted(node.name) : request.method === 'GET' && access.grant(node);
@@ -90,6 +93,7 @@ function overlayOrProgram(
       message: `the server has not seen ${node.name} begin a boot`,
       hint: 'no action is needed: a booting node tries again by itself',
     };
+  if (source === 'stream' && withSecrets && !isSignature) streamedRoots.note(node.address, version);
   const files = withSecrets ? 'listed' : 'world-readable';
   const bytes = overlayArchive(base, tagClient(live.published.farm, node), files, images.unpackedPaths(base.version));
   return bytesOrSignature(live, bytes, isSignature);

@@ -31,6 +31,7 @@ import { nodeFile } from './node-files.ts';
 import type { NodeGate } from './node-gate.ts';
 import type { NodeServices } from './node-services.ts';
 import type { Reader } from './obstacles/server-obstacles.ts';
+import { PieceFiles } from './piece-files.ts';
 
 export interface RouteParts extends Omit<NodeCallParts, 'release'> {
   readonly gate: NodeGate;
@@ -62,6 +63,7 @@ export interface FarmRoutes {
 export function farmRoutes(parts: RouteParts): FarmRoutes {
   const { live, images, status, page, actions, bootTracker, deliver, clock, nodeServices, gate, features } = parts;
   const callParts: NodeCallParts = { ...parts, release: (address) => nodeServices.release(address) };
+  const pieces = new PieceFiles(live.directory, images);
   const featureCalls = new Map(features.flatMap(({ nodeCalls = [] }) => [...nodeCalls]));
 
   const byName = (request: HttpRequest): HttpResponse | undefined => {
@@ -98,10 +100,9 @@ export function farmRoutes(parts: RouteParts): FarmRoutes {
 
   const file = async (request: HttpRequest, client: Ipv4): Promise<HttpResponse | undefined> => {
     const path = request.path.slice(1);
-    const own =
-      gate.refusal(request) === undefined
-        ? nodeFile({ live, images, access: bootTracker.overlayAccess, sessions: bootTracker.sessions }, request, client)
-        : undefined;
+    const { overlayAccess: access, sessions, streamedRoots } = bootTracker;
+    const sources = { live, images, access, sessions, streamedRoots };
+    const own = gate.refusal(request) === undefined ? nodeFile(sources, request, client) : undefined;
     if (own !== undefined) return own;
     // Menuless ROMs use only TFTP; an HTTP request must not consume a boot action.
     if (menuRequest(path)?.menu === 'nbi')
@@ -161,6 +162,8 @@ export function farmRoutes(parts: RouteParts): FarmRoutes {
     if (client === undefined) return withFeatures(request);
     if (page.has(path)) return page.answer(request);
     if (!isInsider(live.published.farm, client)) return outsiderRefusal(client);
+    const piece = await pieces.answer(request);
+    if (piece !== undefined) return piece;
     // Agents report often, and name their node themselves.
     if (path !== reportPath && !isLoaderPath(path) && !(await parts.admits(client))) {
       noteStray(path, client);

@@ -89,6 +89,7 @@ export async function makeImage(
       lacksFirmware: [],
       modprobe: [],
       usesPeers: false,
+      streamsRoot: false,
       opensTunnel: false,
       makesBond: false,
       ...initramfs,

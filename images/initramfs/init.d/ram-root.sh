@@ -1,10 +1,11 @@
 # A root in RAM: a squashfs from the server, other nodes or a boot medium, under a writable tmpfs.
 
-# Splits ram:URL,OPTION... of farm.root.
-parse_ram_root() {
-    rest=${root#ram:}
+# Splits ram:URL,OPTION... or stream:URL,OPTION... of farm.root.
+parse_packed_root() {
+    rest=${root#*:}
     url=${rest%%,*}
     sha256=
+    pieces=
     bytes=
     overlay=
     peers=no
@@ -13,6 +14,7 @@ parse_ram_root() {
     for option in ${rest#"$url"}; do
         case $option in
             sha256=*) sha256=${option#sha256=} ;;
+            pieces=*) pieces=${option#pieces=} ;;
             bytes=*) bytes=${option#bytes=} ;;
             overlay=*) overlay=${option#overlay=} ;;
             peers=*) peers=${option#peers=} ;;
@@ -53,7 +55,7 @@ enough_memory() {
 
 # Downloads the root into /run, which the new root inherits. A failed step cleans up for the next attempt.
 fetch_root() {
-    parse_ram_root
+    parse_packed_root
     [ -z "$bytes" ] || enough_memory || return 1
     mkdir -p /run/farm/image /run/farm/below /run/farm/writes
     tmpfs_size=90%
@@ -66,7 +68,8 @@ fetch_root() {
     if get_root /run/farm/image/root.squashfs; then
         if [ -n "$sha256" ] && [ "$digest" != "$sha256" ]; then
             failure="refused: the checksum of $url is wrong (sha256 $(echo "$digest" | cut -c 1-12)..., not $(echo "$sha256" | cut -c 1-12)...)"
-        elif { [ "$url" = medium ] || check_signature "$url"; } && mount_overlayfs && unpack_overlay; then
+        elif { [ "$url" = medium ] || check_signature "$url"; } &&
+            mount_overlayfs /run/farm/image/root.squashfs ro,loop size=50% && unpack_overlay; then
             return 0
         fi
     fi
@@ -112,9 +115,10 @@ copy_from_medium() {
     return 1
 }
 
+# Mounts the squashfs $1 with the options $2, under a tmpfs with the options $3.
 mount_overlayfs() {
-    failure=$(mount -t squashfs -o ro,loop /run/farm/image/root.squashfs /run/farm/below 2>&1) || version_failure "$failure" || return 1
-    mount -t tmpfs -o mode=0755 tmpfs /run/farm/writes
+    failure=$(mount -t squashfs -o "$2" "$1" /run/farm/below 2>&1) || version_failure "$failure" || return 1
+    mount -t tmpfs -o "mode=0755,$3" tmpfs /run/farm/writes
     mkdir /run/farm/writes/upper /run/farm/writes/work
     # xino gives all files one device number. Otherwise the agent would treat them as mount points and hide them from
     # jobs and /mfs.

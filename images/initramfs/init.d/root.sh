@@ -1,4 +1,5 @@
-# Gets the root until that succeeds, and mounts one that is on NFS. ram-root.sh has the other kind.
+# Gets the root until that succeeds, and mounts one that is on NFS. ram-root.sh and stream-root.sh have the
+# other kinds.
 
 # Only the administrator can fix an invalid farm.root, so pause before checking again.
 mount_root() {
@@ -6,7 +7,7 @@ mount_root() {
     while :; do
         if try_root; then
             check_root && return
-            umount /newroot
+            umount -l /newroot
         fi
         report_failure "cannot boot: $failure"
         back_off
@@ -21,6 +22,11 @@ try_root() {
             modprobe -a loop squashfs overlay
             how="in memory"
             fetch_root
+            ;;
+        stream:http://*/*)
+            load_stream_modules
+            how=streamed
+            stream_root
             ;;
         *.*.*.*:/*)
             modprobe -a nfs nfsv3

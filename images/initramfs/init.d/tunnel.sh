@@ -22,7 +22,7 @@ open_tunnel() {
     [ "$failure" = registered ] || return 1
     failure=$(ip link set farm0 up 2>&1 && ip route add "$tunnel_address" dev farm0 src "$address" 2>&1) || return 1
     say "sealed: the tunnel to $server is open${quote:+, with a quote of the TPM}"
-    case $root in ram:*) ;; *) root=$tunnel_address:${root#*:} ;; esac
+    case $root in ram:* | stream:*) ;; *) root=$tunnel_address:${root#*:} ;; esac
     server=$tunnel_address${server#"${server%%:*}"}
     register_key
     return 0

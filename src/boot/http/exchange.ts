@@ -136,11 +136,13 @@ export class HttpExchanges {
     const sending = this.sendContext(exchange);
     this.active.add(exchange);
     let bytes = 0;
+    let isPart = false;
     try {
       const chosen =
         origin.kind === 'unnamed'
           ? ({ kind: 'error', status: 400, message: 'The proxy did not send the client address' } as const)
           : await this.route(exchange, isControl, cameEncrypted(request, origin));
+      isPart = chosen?.kind === 'part';
       if (chosen !== undefined) bytes = await writeResponse(chosen, request, response, sending);
     } catch (error) {
       const stack =
@@ -160,8 +162,8 @@ export class HttpExchanges {
     }
     await closed;
     this.active.delete(exchange);
-    // CLI requests on the control socket are not worth logging.
-    const routine = isControl || (path !== undefined && isRoutine?.(path) === true);
+    // CLI requests on the control socket, and the many parts of a file, are not worth logging.
+    const routine = isControl || isPart || (path !== undefined && isRoutine?.(path) === true);
     const rateLimitedLog = this.logOf(client);
     rateLimitedLog(routine ? 'debug' : 'info', 'http.done', {
       ...logFields,

@@ -16,6 +16,8 @@ type HttpContent =
   | { readonly kind: 'file'; readonly directory: string; readonly path: string; readonly type?: string }
   /** The buffer must never change, since its ETag is computed once. */
   | { readonly kind: 'bytes'; readonly bytes: Buffer; readonly type: string }
+  /** The requested range of a file of `size` bytes, which the route has read. */
+  | { readonly kind: 'part'; readonly bytes: Buffer; readonly first: number; readonly size: number }
   /** `type` defaults to plain text. */
   | { readonly kind: 'text'; readonly text: string; readonly type?: string; readonly status?: number }
   | { readonly kind: 'json'; readonly value: unknown; readonly status?: number }
@@ -95,6 +97,14 @@ export async function writeResponse(
       const part = writeHeaders(request, response, { size: bytes.length, etag, modified: undefined }, type);
       const getChunk = (index: number) => bytes.subarray(index * chunkBytes, (index + 1) * chunkBytes);
       return part === undefined ? finish(response) : send(getChunk, part, response, sending);
+    }
+    case 'part': {
+      const { bytes, first, size } = answer;
+      response.writeHead(206, {
+        'Content-Range': `bytes ${first}-${first + bytes.length - 1}/${size}`,
+        'Content-Length': bytes.length,
+      });
+      return finish(response, bytes);
     }
     case 'text':
       return sendText(request, response, answer.status ?? 200, answer.type ?? plainText, answer.text);

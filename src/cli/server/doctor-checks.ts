@@ -24,6 +24,7 @@ import { containerFindings } from '../../doctor/images/containers.ts';
 import { pendingIdChangeFindings } from '../../doctor/images/id-changes.ts';
 import { imageContentFindings } from '../../doctor/images/image-contents.ts';
 import { imageSecretFindings } from '../../doctor/images/image-secrets.ts';
+import { streamingFindings } from '../../doctor/images/streaming.ts';
 import { imagesLacking } from '../../doctor/images-lacking.ts';
 import { optionFindings } from '../../doctor/network/dhcp-options.ts';
 import { arpTableFindings, networkFindings, serverFirewallFindings } from '../../doctor/network/networks.ts';
@@ -77,6 +78,7 @@ export const coreChecks: readonly DoctorCheck<CoreContext>[] = [
   () => (hasCriuLibrary() ? [] : [missingCriuLibraryFinding]),
   ({ farm }) =>
     packProgram() === undefined ? [missingPackFinding] : imagesLacking(farm, 'usesPeers').map(noBootPackFinding),
+  ({ farm }) => streamingFindings(farm),
   ({ facts }) => privilegeFindings(facts),
   ({ farm, facts }) => networkFindings(farm, facts),
   ({ facts }) => serviceFindings(facts),

@@ -23,11 +23,12 @@ ${openmosixLine('off')}`,
 const classroom: ProfileDefaults = {
   lines: `\
     # Each boot starts from a clean image, and deletes what was changed on the PC. Users' homes are kept, as they are shared.
-    # Remove this line if you set up single PCs by hand (farm docs images/private-trees#nodes-that-forget).
+    # Remove both of these lines if you set up single PCs by hand (farm docs images/private-trees#nodes-that-forget).
     forget: true
+    root: stream   # the PCs get their programs from each other (farm docs nodes/booting#a-streamed-root)
 ${general.lines}`,
   proposals: [
-    "forget true: each boot undoes what was changed on a PC, but keeps users' homes; to set up single PCs by hand, remove that line from farm.yaml",
+    "forget true: each boot undoes what was changed on a PC, but keeps users' homes; to set up single PCs by hand, remove that line and `root: stream` from farm.yaml",
   ],
 };
 

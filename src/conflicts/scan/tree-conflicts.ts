@@ -24,7 +24,7 @@ export function conflictsInRoot(
   images: Images,
 ): { readonly root: Root; readonly conflicts: readonly MarkedConflict[] } | undefined {
   const directory = privateDirectory(farm.directory, node.name);
-  if (node.profile.root === 'ram' || lastVersion(directory) === undefined) return undefined;
+  if (node.profile.root !== 'nfs' || lastVersion(directory) === undefined) return undefined;
   const version = images.current(node.profile.image);
   const base = version === undefined ? undefined : images.base(version);
   if (base === undefined) return undefined;

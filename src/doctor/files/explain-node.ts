@@ -62,7 +62,7 @@ export function nodeRoot(
   const images = new Images(directory, overlay);
   const home = privateDirectory(directory, node.name);
   const current = images.current(node.profile.image);
-  const inMemory = node.profile.root === 'ram';
+  const inMemory = node.profile.root !== 'nfs';
   const booted = inMemory ? undefined : lastVersion(home);
   const version = booted ?? current;
   const base = version === undefined ? undefined : images.base(version);
@@ -120,7 +120,7 @@ interface NoteContext {
 
 function notesOf({ profile }: Node, { version, booted, current, mounted }: NoteContext): readonly string[] {
   return [
-    ...(profile.root === 'ram'
+    ...(profile.root !== 'nfs'
       ? ["the node's root is in memory, so this shows what it downloads at boot, without its later changes"]
       : []),
     ...(booted !== undefined && current !== undefined && current !== version

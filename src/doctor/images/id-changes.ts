@@ -79,7 +79,7 @@ export function nodeIdChangeFindings(
   return [...switches.values()].flatMap(({ from, to, nodes }) => idChangeFindings(farm, from, to, nodes));
 }
 
-/** Compares the version that each node booted last with its next one. A node with `root: ram` tells it while it runs. */
+/** Compares the version that each node booted last with its next one. A node without an NFS root tells it while it runs. */
 export function pendingIdChangeFindings(
   farm: Farm,
   statuses: readonly NodeStatus[],
@@ -90,7 +90,7 @@ export function pendingIdChangeFindings(
     const recorded = recordedVersions(farm.directory);
     for (const { name, profile } of farm.nodes) {
       const version = recorded.get(name);
-      if (version !== undefined && profile.root !== 'ram') booted.set(name, version);
+      if (version !== undefined && profile.root === 'nfs') booted.set(name, version);
     }
   } catch (error) {
     if (!(error instanceof FarmError) && systemCode(error) === undefined) throw error;

@@ -14,12 +14,12 @@ export function forgetFindings({ nodes, users }: Farm): readonly Finding[] {
   };
   return [
     ...finding(
-      ({ profile: { root, forget } }) => root === 'ram' && (forget?.except.length ?? 0) > 0,
+      ({ profile: { root, forget } }) => root !== 'nfs' && (forget?.except.length ?? 0) > 0,
       'a root in RAM keeps nothing, not even the paths in forget.except',
       'set `root: nfs`, or put those paths into `shared`',
     ),
     ...finding(
-      ({ profile }) => profile.root === 'ram' && usersWithPrivateHomes(users, profile).length > 0,
+      ({ profile }) => profile.root !== 'nfs' && usersWithPrivateHomes(users, profile).length > 0,
       'a root in RAM keeps nothing, not even the homes that are in no shared path',
       'set `root: nfs`, or put the homes into `shared`',
     ),

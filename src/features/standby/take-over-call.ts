@@ -20,7 +20,7 @@ export function onTakeOver(
   if (node === undefined) return { kind: 'error', status: 403, message: `${client} is not a node of this farm` };
   const start = (name: string): number => now - 1000 * Number.parseFloat(query.get(name) ?? '');
   const term = termFile(directory).read();
-  const needsServer = node.profile.root === 'nfs' || trustOf(published.farm).tunnel(published.farm) !== undefined;
+  const needsServer = node.profile.root !== 'ram' || trustOf(published.farm).tunnel(published.farm) !== undefined;
   if (term === undefined || !needsServer || !isNewerThanCopy(term, start('uptime'), start('agent')))
     return { kind: 'text', text: 'continue\n' };
   const signatures = sessions.keysOf(node).map((key) => signReboot(key, query));

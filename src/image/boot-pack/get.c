@@ -1,113 +1,104 @@
-// farm-pack get: downloads a file, and leaves a process without privileges that serves it to other nodes.
+// farm-pack get: downloads a whole file, and leaves a process without privileges that serves it to other nodes.
 #include "get.h"
-#include "download.h"
+#include "fetch.h"
+#include "loop.h"
 #include "peers.h"
+#include "pieces.h"
 #include "seed.h"
 #include "system.h"
-#include <arpa/inet.h>
-#include <endian.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
-#include <stdio.h>
-#include <string.h>
-#include <sys/mman.h>
 #include <sys/param.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #define NOBODY 65534
 // A pack unpacks to over three times its size. Both must fit beside the programs, or the kernel would drop the oldest
 // pages, which are the most useful.
 #define MEMORY_PER_PACK_BYTE 7
+// The pieces in flight. They are asked for in batches, which the server sends at less cost.
+#define WINDOW 16
+#define BATCH 4
 
-static void parse_url(struct download *download, const char *url) {
-  char address[16];
-  int port = 80, length = 0;
-  if (sscanf(url, "http://%15[0-9.]%n:%5d%n", address, &length, &port, &length) < 1 || url[length] != '/' ||
-      inet_pton(AF_INET, address, &download->server.sin_addr) != 1)
-    fail("%s is not of the form http://ADDRESS[:PORT]/PATH", url);
-  download->server.sin_family = AF_INET;
-  download->server.sin_port = htons(port);
-  download->path = url + length;
+// The download is the pieces before `wanted`. Those before `next` have been asked for.
+static uint32_t wanted, next, in_flight;
+// The rest of a pack that goes to stdout.
+static const uint8_t *output_bytes;
+static size_t unwritten;
+
+static void on_piece(uint32_t piece, __attribute__((unused)) const uint8_t *bytes) {
+  if (piece < next && in_flight > 0) in_flight--;
 }
 
-// The list is the size of the file in eight bytes, then a hash for each piece.
-static void read_piece_list(struct download *download, const char *path) {
-  int fd = open(path, O_RDONLY);
-  struct stat about;
-  uint64_t size;
-  if (fd < 0 || fstat(fd, &about) < 0) fail("cannot read %s: %m", path);
-  if (read(fd, &size, sizeof size) != sizeof size || (size = be64toh(size)) == 0 ||
-      (uint64_t)about.st_size != sizeof size + ((size - 1) / PIECE_BYTES + 1) * HASH_BYTES)
-    fail("%s is not a piece list", path);
-  const uint8_t *list = mmap(NULL, about.st_size, PROT_READ, MAP_PRIVATE, fd, 0);
-  if (list == MAP_FAILED) fail("cannot read %s: %m", path);
-  close(fd);
-  download->size = size;
-  download->hashes = list + sizeof size;
+static void download(void) {
+  for (;;) {
+    for (uint32_t limit = in_flight <= WINDOW - BATCH ? WINDOW : 0; next < wanted && in_flight < limit; next++) {
+      if (stored_piece(next) != NULL) continue; // another node has wanted it
+      in_flight++;
+      want(next);
+    }
+    if (in_flight == 0) return;
+    run_once();
+  }
 }
 
-static void map_file(struct download *download, const char *path) {
-  download->wanted = download->size;
+static int create_output(const char *path) {
   int fd = open(path, O_RDWR | O_CREAT | O_TRUNC, 0600);
-  if (fd < 0 || fallocate(fd, 0, 0, download->size) < 0) fail("cannot create %s: %m", path);
-  download->data = mmap(NULL, download->size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
-  if (download->data == MAP_FAILED) fail("cannot map %s: %m", path);
-  close(fd);
+  if (fd < 0 || fallocate(fd, 0, 0, file.size) < 0) fail("cannot create %s: %m", path);
+  return fd;
 }
 
-static void map_memory(struct download *download) {
-  size_t room = available_memory() / MEMORY_PER_PACK_BYTE / PIECE_BYTES * PIECE_BYTES;
-  download->wanted = MIN(download->size, room);
-  download->data = mmap(NULL, download->wanted, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-  if (download->data == MAP_FAILED) fail("no memory for %s: %m", download->path);
+static void on_output_ready(struct connection *connection) {
+  while (unwritten > 0) {
+    ssize_t written = write(connection->fd, output_bytes, unwritten);
+    if (written < 0 && errno == EAGAIN) return;
+    if (written < 0) say("the pack was not read to its end: %m");
+    output_bytes += MAX(0, written);
+    unwritten = written < 0 ? 0 : unwritten - written;
+  }
 }
 
-static void write_and_release(struct download *download) {
-  fcntl(STDOUT_FILENO, F_SETPIPE_SZ, 1 << 20); // fewer context switches, if it is a pipe
-  if (!write_all(STDOUT_FILENO, download->data, download->wanted)) say("the pack was not read to its end: %m");
-  pthread_mutex_lock(&download->lock);
-  download->is_reclaimable = true;
-  // The pages keep their content until the kernel needs them, and count as available.
-  if (madvise(download->data, download->wanted, MADV_FREE) < 0) fail("cannot release the pack's memory: %m");
-  pthread_mutex_unlock(&download->lock);
-}
-
-// Writes a byte to `done` when the output is complete.
-static noreturn void run_peer(struct download *download, const char *output, int done) {
-  setsid();
-  if (output == NULL) map_memory(download);
-  else map_file(download, output);
-  int listener = listen_tcp(INADDR_ANY, PEER_PORT), null = open("/dev/null", O_RDWR);
-  if (chdir("/") < 0 || setgroups(0, NULL) < 0 || setgid(NOBODY) < 0 || setuid(NOBODY) < 0)
-    fail("cannot drop privileges: %m");
-  start_seeding(download, listener);
-  download_pieces(download);
-  if (output == NULL) write_and_release(download);
-  for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++) dup2(null, fd);
-  write_all(done, "", 1);
-  close(done);
-  keep_seeding(download);
+// Unpacking takes seconds, in which other nodes must still get their pieces.
+static void write_pack(const uint8_t *bytes, size_t length) {
+  static struct connection connection = {.fd = STDOUT_FILENO};
+  struct stat about;
+  output_bytes = bytes;
+  unwritten = length;
+  if (fstat(STDOUT_FILENO, &about) < 0) fail("cannot write the pack: %m");
+  if (S_ISFIFO(about.st_mode) || S_ISSOCK(about.st_mode)) {
+    fcntl(STDOUT_FILENO, F_SETPIPE_SZ, 1 << 20); // fewer context switches
+    fcntl(STDOUT_FILENO, F_SETFL, O_NONBLOCK);
+    watch(&connection, STDOUT_FILENO, on_output_ready);
+  }
+  on_output_ready(&connection);
+  while (unwritten > 0) run_once();
+  disconnect(&connection);
 }
 
 // Without `output`, the file goes to stdout, and is cut short if memory is.
-int get(char *url, const char *piece_list, const char *output) {
-  static struct download download = {.lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
+int get(const char *url, const char *piece_list, const char *output) {
   closefrom(STDERR_FILENO + 1); // the consoles of the initramfs
-  parse_url(&download, url);
-  read_piece_list(&download, piece_list);
-  int done[2];
-  pid_t peer = pipe(done) < 0 ? -1 : fork();
-  if (peer < 0) fail("cannot start a process: %m");
-  if (peer == 0) {
-    close(done[0]);
-    run_peer(&download, output, done[1]);
+  int list_fd = open(piece_list, O_RDONLY);
+  if (list_fd < 0) fail("cannot read %s: %m", piece_list);
+  describe_file(url, list_fd);
+  close(list_fd);
+  int null = open("/dev/null", O_RDWR), done = continue_in_background();
+  wanted = output != NULL ? file.pieces : MIN(file.pieces, available_memory() / MEMORY_PER_PACK_BYTE / PIECE_BYTES);
+  const uint8_t *bytes = open_store(output != NULL ? create_output(output) : -1, wanted);
+  if (!start_seeding()) fail("cannot listen on TCP port %d: %m", PEER_PORT);
+  if (chdir("/") < 0 || setgroups(0, NULL) < 0 || setgid(NOBODY) < 0 || setuid(NOBODY) < 0)
+    fail("cannot drop privileges: %m");
+  start_fetching(on_piece);
+  download();
+  char line[256];
+  describe_fetched(line, sizeof line);
+  say("%s%s", line, wanted < file.pieces ? "; no memory for the rest" : "");
+  outlast_server();
+  if (output == NULL) {
+    write_pack(bytes, MIN(file.size, (size_t)wanted * PIECE_BYTES));
+    unpin_pieces();
   }
-  close(done[1]);
-  if (read(done[0], &(char){0}, 1) == 1) return 0;
-  int status = 0;
-  waitpid(peer, &status, 0);
-  if (WIFSIGNALED(status)) fail("the download was ended by signal %d", WTERMSIG(status));
-  return 1;
+  end_foreground(done, null);
+  for (;;) run_once();
 }

@@ -1,3 +1,3 @@
 #pragma once
 
-int get(char *url, const char *piece_list, const char *output);
+int get(const char *url, const char *piece_list, const char *output);

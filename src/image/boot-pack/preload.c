@@ -132,7 +132,8 @@ int preload(const char *root, int port, const char *dstaddr) {
   if (pack == NULL) fail("no memory for the boot pack");
   wait_for(STDIN_FILENO, POLLIN, INT_MAX); // waits for the download, whose memory is not available
   int count = open_files(pack, root, available_memory() / 5 * 3);
-  struct nfs_reads reads = {.listener = listen_tcp(htonl(INADDR_LOOPBACK), port), .connection = -1};
+  struct nfs_reads reads = {.listener = listen_tcp(htonl(INADDR_LOOPBACK), port, 0), .connection = -1};
+  if (reads.listener < 0) fail("cannot listen on TCP port %d: %m", port);
   set_destination(dstaddr, "127.0.0.1");
   uint64_t loaded = 0;
   int done = 0, replaced = 0;

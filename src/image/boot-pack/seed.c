@@ -1,127 +1,152 @@
-// Serves a download to other nodes, while it arrives and afterwards.
+// Serves pieces to other nodes. peers.h describes the protocol.
 #include "seed.h"
-#include "http.h"
+#include "fetch.h"
+#include "loop.h"
 #include "peers.h"
+#include "pieces.h"
+#include "server.h"
 #include "system.h"
-#include <poll.h>
-#include <stdio.h>
+#include "tracker.h"
+#include <errno.h>
+#include <netinet/tcp.h>
 #include <string.h>
-#include <sys/mman.h>
-#include <sys/param.h>
-#include <time.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
-// Each upload gets a share of the link. With two, the nodes form a tree whose depth is logarithmic.
-#define MAX_UPLOADS 2
-#define MAX_CONNECTIONS 64
-// A client that waits or stalls for this long has found another source, or is gone.
-#define CLIENT_TIMEOUT_S 8
-// The server forgets a peer after twice this time and a margin (src/nodes/machines/peer-tracker.ts).
-#define ANNOUNCE_INTERVAL_S 60
-#define PAGE_BYTES 4096
+// There is room for the group, and for as many nodes that the server has not named yet.
+#define MAX_CLIENTS (2 * MAX_PEERS)
 
-static struct download *file;
-// Guarded by file->lock.
-static int uploads, connections;
+struct client {
+  struct connection connection;
+  in_addr_t address;
+  bool is_peer, is_greeted;
+  // The greeting or request that is being read.
+  uint8_t input[sizeof file.id];
+  size_t have;
+  struct reply {
+    uint32_t piece;
+    bool is_waiting;
+  } replies[MAX_ASKED];
+  int count;
+  // The bytes of the first reply that have been sent, and its first word.
+  size_t sent;
+  uint32_t word;
+};
 
-// Returns false if the kernel has freed pages of the piece. If it does so later, the receiver's hash check fails.
-static bool is_resident(size_t offset, size_t length) {
-  unsigned char pages[PIECE_BYTES / PAGE_BYTES];
-  if (mincore(file->data + offset, length, pages) < 0) return false;
-  for (size_t page = 0; page < howmany(length, PAGE_BYTES); page++)
-    if ((pages[page] & 1) == 0) return false;
+static struct client clients[MAX_CLIENTS];
+static struct connection listener;
+
+#define EACH_CLIENT(client) for (struct client *client = clients; client < clients + MAX_CLIENTS; client++)
+
+static void drop(struct client *client) {
+  disconnect(&client->connection);
+  if (client->is_greeted) refresh_group();
+  *client = (struct client){0};
+}
+
+// Moves a reply that can be sent to the front. Returns false if there is none.
+static bool choose_reply(struct client *client) {
+  for (int i = 0; i < client->count; i++) {
+    struct reply reply = client->replies[i];
+    if (reply.is_waiting) continue;
+    memmove(client->replies + 1, client->replies, i * sizeof reply);
+    client->replies[0] = reply;
+    client->word = htonl(reply.piece | (stored_piece(reply.piece) == NULL ? WITHOUT_FETCH : 0));
+    return true;
+  }
+  return false;
+}
+
+// Returns false if the connection must end.
+static bool send_replies(struct client *client) {
+  while (client->sent > 0 || choose_reply(client)) {
+    uint32_t piece = client->replies[0].piece;
+    size_t length = ntohl(client->word) == piece ? piece_length(piece) : 0, sent = client->sent;
+    const uint8_t *bytes = length > 0 ? stored_piece(piece) : file.id;
+    if (bytes == NULL) return false; // the kernel has taken it back meanwhile
+    size_t head = sent < sizeof client->word ? sent : sizeof client->word;
+    struct iovec parts[] = {{(uint8_t *)&client->word + head, sizeof client->word - head},
+                            {(uint8_t *)bytes + sent - head, length - (sent - head)}};
+    ssize_t written = writev(client->connection.fd, parts, 2);
+    if (written < 0) return errno == EAGAIN;
+    client->sent += written;
+    if (client->sent < sizeof client->word + length) continue;
+    client->sent = 0;
+    memmove(client->replies, client->replies + 1, --client->count * sizeof *client->replies);
+  }
   return true;
 }
 
-// Waits until the piece at `offset` has arrived, and for a new client also until an upload can start, which it counts.
-static bool wait_for_piece(int fd, size_t offset, bool is_new) {
-  struct timespec end;
-  clock_gettime(CLOCK_MONOTONIC, &end);
-  end.tv_sec += CLIENT_TIMEOUT_S;
-  bool is_wanted = offset < file->wanted;
-  pthread_mutex_lock(&file->lock);
-  while (is_wanted && (offset >= file->have || (is_new && uploads == MAX_UPLOADS)))
-    is_wanted =
-        pthread_cond_clockwait(&file->changed, &file->lock, CLOCK_MONOTONIC, &end) == 0 && !wait_for(fd, POLLRDHUP, 0);
-  if (is_wanted && is_new) uploads++;
-  // Memory is short, so give back all of it.
-  if (is_wanted && file->is_reclaimable && !is_resident(offset, MIN(PIECE_BYTES, file->size - offset))) _exit(0);
-  pthread_mutex_unlock(&file->lock);
-  return is_wanted;
+static bool take_greeting(struct client *client) {
+  if (memcmp(client->input, file.id, sizeof file.id) != 0) return false;
+  client->is_greeted = true;
+  client->is_peer = greet_peer(client->address);
+  return write(client->connection.fd, file.id, sizeof file.id) == sizeof file.id;
 }
 
-static void count_down(int *counter) {
-  pthread_mutex_lock(&file->lock);
-  --*counter;
-  pthread_cond_broadcast(&file->changed);
-  pthread_mutex_unlock(&file->lock);
+static bool take_request(struct client *client) {
+  uint32_t word;
+  memcpy(&word, client->input, sizeof word);
+  word = ntohl(word);
+  uint32_t piece = word & ~WITHOUT_FETCH;
+  if (piece >= file.pieces || client->count == MAX_ASKED) return false;
+  bool is_waiting = stored_piece(piece) == NULL && (word == piece || is_asked_of_server(piece));
+  client->replies[client->count++] = (struct reply){piece, is_waiting};
+  if (is_waiting) want_for_peer(piece);
+  return true;
 }
 
-static void upload(int fd, size_t offset) {
-  if (!wait_for_piece(fd, offset, true)) return;
-  char header[256];
-  int length = snprintf(header, sizeof header,
-                        "HTTP/1.1 206 Partial Content\r\nContent-Range: bytes %zu-%zu/%zu\r\nContent-Length: %zu\r\n"
-                        "Connection: close\r\n\r\n",
-                        offset, file->wanted - 1, file->size, file->wanted - offset);
-  bool is_open = write_all(fd, header, length);
-  for (; is_open && wait_for_piece(fd, offset, false); offset += PIECE_BYTES)
-    is_open = write_all(fd, file->data + offset, MIN(PIECE_BYTES, file->size - offset));
-  count_down(&uploads);
-}
-
-// Returns true for a GET of this file from the start of a piece that this node keeps.
-static bool parse_request(const char *header, size_t *offset) {
-  size_t length = strlen(file->path);
-  const char *range = strcasestr(header, "\r\nRange: bytes=");
-  return strncmp(header, "GET ", 4) == 0 && strncmp(header + 4, file->path, length) == 0 && header[4 + length] == ' ' &&
-         range != NULL && sscanf(strchr(range, '='), "=%12zu", offset) == 1 && *offset % PIECE_BYTES == 0 &&
-         *offset < file->wanted;
-}
-
-static void *serve_connection(void *argument) {
-  static const char not_found[] = "HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\nConnection: close\r\n\r\n";
-  int fd = (intptr_t)argument;
-  setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &(struct timeval){.tv_sec = CLIENT_TIMEOUT_S}, sizeof(struct timeval));
-  char header[2048];
-  size_t offset;
-  if (read_header(fd, header, sizeof header, &(int64_t){CLIENT_TIMEOUT_S * 1000})) {
-    if (parse_request(header, &offset)) upload(fd, offset);
-    else write_all(fd, not_found, sizeof not_found - 1);
+static void handle_client(struct connection *connection) {
+  struct client *client = (struct client *)connection;
+  enum progress progress = COMPLETE;
+  while (progress == COMPLETE) {
+    bool is_greeted = client->is_greeted;
+    progress = receive(connection, client->input, is_greeted ? sizeof(uint32_t) : sizeof file.id, &client->have);
+    if (progress == COMPLETE && !(is_greeted ? take_request(client) : take_greeting(client))) progress = BROKEN;
   }
-  close(fd);
-  count_down(&connections);
-  return NULL;
+  if (progress == BROKEN || !send_replies(client)) drop(client);
 }
 
-static void *accept_connections(void *argument) {
-  for (;;) {
-    int fd = accept((intptr_t)argument, NULL, NULL);
-    if (fd < 0) {
-      sleep(1); // memory or descriptors are short
-      continue;
+// Sends a piece that has just arrived to the nodes that wait for it.
+void offer_piece(uint32_t piece) {
+  EACH_CLIENT(client) {
+    bool is_asked = false;
+    for (int i = 0; i < client->count; i++) {
+      if (client->replies[i].piece != piece) continue;
+      client->replies[i].is_waiting = false;
+      is_asked = true;
     }
-    pthread_mutex_lock(&file->lock);
-    bool has_room = connections < MAX_CONNECTIONS;
-    if (has_room) connections++;
-    pthread_mutex_unlock(&file->lock);
-    if (has_room) start_thread(serve_connection, (void *)(intptr_t)fd);
-    else close(fd);
+    if (is_asked && !send_replies(client)) drop(client);
   }
-  return NULL;
 }
 
-void start_seeding(struct download *download, int listener) {
-  file = download;
-  start_thread(accept_connections, (void *)(intptr_t)listener);
+// An address gets one entry, and strangers give way, so that nobody can keep the group out.
+static struct client *entry_for(in_addr_t address) {
+  struct client *unused = NULL, *stranger = clients;
+  EACH_CLIENT(client) {
+    if (client->address == address) return client;
+    if (!client->connection.is_open) unused = client;
+    else if (!client->is_peer) stranger = client;
+  }
+  return unused ?: stranger;
 }
 
-// Exits when the kernel has taken memory back.
-noreturn void keep_seeding(struct download *download) {
-  for (;;) {
-    sleep(ANNOUNCE_INTERVAL_S);
-    for (size_t offset = 0; download->is_reclaimable && offset < download->wanted; offset += PIECE_BYTES)
-      if (!is_resident(offset, MIN(PIECE_BYTES, download->size - offset))) _exit(0);
-    announce(download);
+static void accept_clients(struct connection *connection) {
+  struct sockaddr_in from;
+  int fd;
+  while ((fd = accept4(connection->fd, &from, &(socklen_t){sizeof from}, SOCK_NONBLOCK | SOCK_CLOEXEC)) >= 0) {
+    struct client *client = entry_for(from.sin_addr.s_addr);
+    drop(client);
+    client->address = from.sin_addr.s_addr;
+    setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
+    watch(&client->connection, fd, handle_client);
+    end_when_silent(&client->connection);
   }
+}
+
+// Returns false and sets errno if the port cannot be opened.
+bool start_seeding(void) {
+  int fd = listen_tcp(INADDR_ANY, PEER_PORT, SOCK_NONBLOCK | SOCK_CLOEXEC);
+  if (fd >= 0) watch(&listener, fd, accept_clients);
+  return fd >= 0;
 }

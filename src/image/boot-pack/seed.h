@@ -1,6 +1,6 @@
 #pragma once
-#include "file.h"
-#include <stdnoreturn.h>
+#include <stdbool.h>
+#include <stdint.h>
 
-void start_seeding(struct download *download, int listener);
-noreturn void keep_seeding(struct download *download);
+bool start_seeding(void);
+void offer_piece(uint32_t piece);

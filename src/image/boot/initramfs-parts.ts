@@ -17,8 +17,8 @@ export const partsIndexFile = 'initramfs.json';
 /** Tells init that the initramfs lacks drivers. */
 const partialMark = 'etc/farm/partial';
 
-/** These are in the base, so that a node can change between an NFS root and a RAM root. */
-const rootModules = ['nfs', 'nfsv3', 'loop', 'squashfs', 'overlay'];
+/** These are in the base, so that a node can change between the kinds of root. */
+const rootModules = ['nfs', 'nfsv3', 'loop', 'nbd', 'squashfs', 'overlay'];
 
 const rangeSchema = z.object({ offset: z.int().nonnegative(), bytes: z.int().nonnegative() });
 

@@ -139,6 +139,7 @@ export async function buildInitramfs(options: InitramfsOptions): Promise<Initram
   const archive = encodeCpio(entries.values(), options.epoch);
   options.onProgress(`compressing ${Math.round(archive.length / 1e6)} MB`);
   const bytes = await compress(compression, 'whole', archive, options.signal);
+  const hasModule = (name: string): boolean => names.has(name) || index.builtin.has(name);
   const about = {
     modules: chosen.length,
     unpackedBytes: archive.length,
@@ -146,8 +147,9 @@ export async function buildInitramfs(options: InitramfsOptions): Promise<Initram
     lacksFirmware: firmware.lacking,
     modprobe,
     usesPeers: program !== undefined,
-    opensTunnel: program !== undefined && (index.paths.has('wireguard') || index.builtin.has('wireguard')),
-    makesBond: index.paths.has('bonding') || index.builtin.has('bonding'),
+    streamsRoot: program !== undefined && ['nbd', 'squashfs', 'overlay'].every(hasModule),
+    opensTunnel: program !== undefined && hasModule('wireguard'),
+    makesBond: hasModule('bonding'),
   };
   return { bytes: Buffer.concat([microcodeArchive(options.firmwareDirectory, options.epoch), bytes]), about };
 }

@@ -82,7 +82,8 @@ function present(building: string, names: readonly string[]): string[] {
 
 /** Signs the files that nodes load. Boot loaders do not verify them; see docs/reference/boot.md. */
 async function signContents(key: KeyObject, building: string): Promise<void> {
-  for (const name of present(building, ['kernel', 'initramfs', squashfsFile, `${bootPackFile}${piecesSuffix}`])) {
+  const pieceLists = [bootPackFile, squashfsFile].map((name) => `${name}${piecesSuffix}`);
+  for (const name of present(building, ['kernel', 'initramfs', squashfsFile, ...pieceLists])) {
     writeFileSync(join(building, `${name}${signatureSuffix}`), await signFile(key, join(building, name)));
   }
 }

@@ -55,7 +55,7 @@ export const moduleClasses = {
   },
   nfs: { directories: [], optional: [], required: ['nfs', 'nfsv3', 'sunrpc'] },
   overlay: { directories: [], optional: [], required: ['overlay'] },
-  squashfs: { directories: [], optional: [], required: ['squashfs', 'loop'] },
+  squashfs: { directories: [], optional: ['nbd'], required: ['squashfs', 'loop'] },
   /** Disk and file system drivers, for `farm boot NODE reinstall` and boot media. */
   disk: {
     directories: [],

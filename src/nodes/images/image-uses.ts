@@ -9,7 +9,7 @@ import type { HeldVersion } from './boot-versions.ts';
 
 /** Names of the nodes that need one version. */
 export interface VersionUses {
-  /** Excludes RAM-root nodes, which no longer need the version. */
+  /** Excludes nodes with `root: ram`, which no longer need the version. */
   readonly running: readonly string[];
   /** Powered-off or removed nodes whose private trees are based on this version. */
   readonly written: readonly string[];
@@ -29,17 +29,27 @@ export function usesOf(uses: ImageUses, version: ImageVersion): VersionUses {
   return uses.get(version) ?? noUses;
 }
 
-/** Returns the nodes that need each version. `recorded` maps each node to the version its private tree last used. */
+/**
+ * Returns the nodes that need each version. `recorded` maps each node to the version its private tree last used, and
+ * `streamed` to the version that its last boot streamed.
+ */
 export function imageUses(
   recorded: ReadonlyMap<string, ImageVersion>,
   nodes: readonly Pick<NodeStatus, 'name' | 'stage'>[],
   held: readonly HeldVersion[] = [],
+  streamed: ReadonlyMap<string, ImageVersion> = new Map(),
 ): ImageUses {
   const on = new Set(nodes.filter(({ stage }) => stage !== 'off' && stage !== 'silent').map(({ name }) => name));
   const uses = new Map<ImageVersion, VersionUses & { running: string[]; written: string[] }>();
   for (const [node, version] of recorded) {
     const use = uses.getOrInsertComputed(version, () => ({ running: [], written: [] }));
-    (on.has(node) ? use.running : use.written).push(node);
+    (on.has(node) && !streamed.has(node) ? use.running : use.written).push(node);
+  }
+  // A silent node may only be waiting for the server, and would wait for ever without its version.
+  for (const { name, stage } of nodes) {
+    const version = stage === 'off' ? undefined : streamed.get(name);
+    if (version !== undefined)
+      uses.getOrInsertComputed(version, () => ({ running: [], written: [] })).running.push(name);
   }
   for (const { version, reason, isSpare, bootedBy = [] } of held) {
     const use = uses.get(version) ?? { running: [], written: [] };

@@ -33,6 +33,7 @@ import { type BootStage, beginsBoot, type SeenMachine } from './observed.ts';
 import { OverlayAccess } from './overlay-access.ts';
 import { PeerTracker } from './peer-tracker.ts';
 import { type FarmStatus, farmStatus } from './status.ts';
+import { StreamedRoots } from './streamed-roots.ts';
 import { BootEvidence } from './stuck/evidence.ts';
 import { StuckBoots } from './stuck/stuck-boots.ts';
 
@@ -86,6 +87,7 @@ export class BootTracker {
   readonly sessions: BootSessions;
   readonly modules: BootModules;
   readonly peers: PeerTracker;
+  readonly streamedRoots: StreamedRoots;
   readonly evidence: BootEvidence;
   private readonly live: LiveFarm;
   private readonly clock: Clock;
@@ -109,7 +111,8 @@ export class BootTracker {
     const hasLeft = (node: Node): boolean => this.machineOf(node)?.stage === 'leaving';
     this.sessions = new BootSessions(live, { ...environment, hasLeft }, steadyOf(clock), log);
     this.modules = new BootModules(live.directory, steadyOf(clock), log);
-    this.peers = new PeerTracker(clock);
+    this.peers = new PeerTracker(steadyOf(clock));
+    this.streamedRoots = new StreamedRoots(live.directory, log);
     this.orders = new CtlQueue(clock.now());
     this.lastNics = new LastNics(this.bootStateStore.all());
     const nodes = {
@@ -170,6 +173,7 @@ export class BootTracker {
     if (boots) this.reached(node.address, 'dhcp', 'initramfs');
     this.stuck.end(node.name);
     this.sessions.begin(node, key);
+    this.streamedRoots.note(node.address, undefined);
     this.overlayAccess.noteBooting(node.name);
     return { boots };
   }
@@ -364,6 +368,7 @@ export class BootTracker {
     await this.bootStateStore.close();
     await this.sessions.close();
     await this.modules.close();
+    await this.streamedRoots.close();
   }
 
   /** Returns the active NIC of a multi-NIC node, if known. */

@@ -24,7 +24,8 @@ export function disruptionFinder(farm: Farm, movesFiles: boolean): (node: Node) 
     const named = byName.get(node.name);
     if (served === undefined || (served !== named && served.id !== node.id))
       return cutOff(node, named === undefined ? 'it is removed from farm.yaml' : 'its address changes');
-    if (served.network.server !== node.network.server) return cutOff(node, "the server's address changes");
+    if (served.network.server !== node.network.server)
+      return cutOff(node, "the server's address changes", node.profile.root !== 'ram');
     // A node's tunnel is stored under its name.
     if (served.name !== node.name && !trustOf(farm).trustsAddresses) return cutOff(node, 'its name changes');
     const identity = otherIdentity(node, served, movesFiles);
@@ -36,12 +37,13 @@ export function disruptionFinder(farm: Farm, movesFiles: boolean): (node: Node) 
 function otherIdentity(before: Node, after: Node, movesFiles: boolean): Disruption | undefined {
   if (before.id === after.id && before.name === after.name) return undefined;
   const cause = before.id === after.id ? 'its name changes' : 'its id changes';
-  const keepsRoot = before.profile.root === 'ram' || (before.id === after.id && movesFiles);
+  const keepsRoot = before.profile.root !== 'nfs' || (before.id === after.id && movesFiles);
   return keepsRoot ? outOfCluster(cause) : cutOff(before, cause);
 }
 
-function cutOff({ profile }: Node, cause: string): Disruption {
-  if (profile.root === 'nfs') return { cause, effect: 'loses its root file system', losesFiles: true };
+/** Every address of the farm's networks gets the pieces of a streamed root, so that needs only the server. */
+function cutOff({ profile }: Node, cause: string, losesRoot = profile.root === 'nfs'): Disruption {
+  if (losesRoot) return { cause, effect: 'loses its root file system', losesFiles: true };
   const paths = profile.shared.map(({ path }) => path);
   return paths.length === 0 ? outOfCluster(cause) : { cause, effect: `loses ${paths.join(', ')}`, losesFiles: true };
 }

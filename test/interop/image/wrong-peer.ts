@@ -1,19 +1,20 @@
-// A node that offers a file to others and fails them: wrong-peer MODE URL FILE. `wrong` changes a byte of the third
-// piece, and `silent` stops there like a PC that is switched off.
+// A node that offers a file to others and fails them: wrong-peer MODE URL FILE. After two right pieces, `wrong` changes a
+// byte of each, `silent` hangs, and `confused` sends a piece that nobody has requested.
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { createServer } from 'node:http';
+import { get } from 'node:http';
+import { pieceServer } from '../../support/piece-server.ts';
 
 const [mode, url, file = ''] = process.argv.slice(2);
-const thirdPiece = 2 * 262_144;
 const bytes = readFileSync(file);
-bytes.writeUInt8(bytes.readUInt8(thirdPiece) ^ 1, thirdPiece);
+let replies = 0;
 
-const server = createServer((_, response) => {
-  response.writeHead(206, { 'Content-Length': bytes.length });
-  response.write(mode === 'wrong' ? bytes : bytes.subarray(0, thirdPiece));
+const server = pieceServer(bytes, (number, piece) => {
+  if (++replies <= 2) return { number, piece };
+  if (mode === 'silent') return undefined;
+  return mode === 'confused' ? { number: 0x7fffffff, piece } : { number, piece: piece.map((byte) => byte ^ 1) };
 });
 await once(server.listen(614), 'listening');
-await (await fetch(`${url}.peers`)).text();
+await once(get(`${url}.peers`), 'response');
 console.log(JSON.stringify({ event: 'announced' }));
 process.stdin.resume().on('end', () => process.exit());

@@ -12,10 +12,16 @@ function room(count: number) {
   return { tracker, time };
 }
 
-test('a node is offered the four that came just before it, and four other earlier ones', () => {
-  const { rank, peers } = room(100).tracker.announce('pack', pc(50));
-  expect([rank, peers.slice(0, 4), new Set(peers).size]).toEqual([49, [46, 47, 48, 49].map(pc), 8]);
-  expect(peers.filter((peer) => Number(peer.split('.')[3]) >= 50)).toEqual([]);
+test('a node is offered the earlier nodes, the latest first, and then the later ones', () => {
+  expect(room(5).tracker.announce('pack', pc(3))).toEqual({ rank: 2, peers: [2, 1, 4, 5].map(pc) });
+});
+
+test('a large room is cut into groups of 64, and a new node fills a gap', () => {
+  const { tracker } = room(100);
+  expect(tracker.announce('pack', pc(64)).peers).toHaveLength(63);
+  expect(tracker.announce('pack', pc(65))).toMatchObject({ rank: 0, peers: { length: 35, 0: pc(66) } });
+  tracker.forget(pc(1));
+  expect(tracker.announce('pack', pc(101))).toMatchObject({ rank: 63, peers: { length: 63, 0: pc(64) } });
 });
 
 test('nodes with another file are not offered', () => {

@@ -1,4 +1,0 @@
-#pragma once
-#include "file.h"
-
-void download_pieces(struct download *download);
