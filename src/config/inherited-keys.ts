@@ -72,7 +72,7 @@ const forgetSchema = z.union([z.boolean(), z.strictObject({ except: z.array(kept
 const inheritedKeys = {
   /** The image's name under `images/`. */
   image: nearest(imageSchema.meta({ public: true }), 'debian-13'),
-  /** Whether the root is mounted by NFS or loaded into memory. */
+  /** Whether the root is mounted by NFS, loaded into memory or streamed. */
   root: nearest(z.enum(rootKinds).meta({ public: true }), 'nfs'),
   /** Present if each boot starts from a clean image, with the paths that it keeps. */
   forget: merged({
@@ -143,6 +143,10 @@ export function inheritedFields(texts: readonly BootText[]): InheritedFields {
   const fields: Record<string, unknown> = {};
   for (const { key, field, inherit } of declarations)
     fields[field] = inherit(texts.map((text) => text[key]).filter((value) => value !== undefined));
+  // A streamed root always forgets, so it gives way to a `forget` that keeps something and is at least as specific.
+  const { forget } = texts.find((text) => text.forget !== undefined || text.root !== undefined) ?? {};
+  const keeps = forget === false || (typeof forget === 'object' && forget.except.length > 0);
+  if (fields['root'] === 'stream' && keeps) fields['root'] = 'nfs';
   return fields as InheritedFields;
 }
 

@@ -22,6 +22,8 @@ export interface MadeImage {
   readonly built?: number;
   readonly link?: NewVersionLink;
   readonly initramfs?: Partial<InitramfsFacts>;
+  /** The contents of further files of the version, such as root.squashfs. */
+  readonly bootFiles?: Readonly<Record<string, string>>;
   /** Makes it as an older farm would. */
   readonly isOutdated?: boolean;
 }
@@ -42,6 +44,7 @@ export async function makeImage(
     missingLoaders,
     link,
     initramfs,
+    bootFiles,
     isOutdated,
   }: MadeImage,
 ): Promise<string> {
@@ -65,6 +68,7 @@ export async function makeImage(
     initramfs: 'initramfs',
     kernel: 'kernel',
     'loaders/ipxe.efi': 'a loader',
+    ...bootFiles,
   };
   for (const [path, content] of Object.entries(parts)) writeFileSync(join(building, path), content);
   const all: Record<string, string | Buffer> = { ...parts, 'root.mtree': formatMtree(entries) };
