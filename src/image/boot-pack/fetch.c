@@ -3,7 +3,6 @@
 #include "loop.h"
 #include "peers.h"
 #include "pieces.h"
-#include "seed.h"
 #include "server.h"
 #include "system.h"
 #include <errno.h>
@@ -17,6 +16,7 @@ enum demand { UNWANTED, WANTED, WANTED_BY_PEER };
 struct fetched fetched;
 static uint8_t *demands;
 static void (*on_piece)(uint32_t piece, const uint8_t *bytes);
+static void (*offer_piece)(uint32_t piece);
 static bool outlasts_server;
 
 static void request(uint32_t piece) {
@@ -77,7 +77,9 @@ void want(uint32_t piece) {
   if (!is_asked_of_server(piece)) request(piece);
 }
 
-void want_for_peer(uint32_t piece) {
+// `offer` is called when the piece has arrived.
+void want_for_peer(uint32_t piece, void (*offer)(uint32_t piece)) {
+  offer_piece = offer;
   want(piece);
   demands[piece] = WANTED_BY_PEER;
 }

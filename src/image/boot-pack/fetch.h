@@ -12,6 +12,6 @@ extern struct fetched fetched;
 void start_fetching(void (*on_piece)(uint32_t piece, const uint8_t *bytes));
 void outlast_server(void);
 void want(uint32_t piece);
-void want_for_peer(uint32_t piece);
+void want_for_peer(uint32_t piece, void (*offer)(uint32_t piece));
 void run_once(void);
 int describe_fetched(char *line, size_t room);

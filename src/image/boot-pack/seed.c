@@ -77,6 +77,19 @@ static bool send_replies(struct client *client) {
   return true;
 }
 
+// Sends a piece that has just arrived to the nodes that wait for it.
+static void offer_piece(uint32_t piece) {
+  EACH_CLIENT(client) {
+    bool is_asked = false;
+    for (int i = 0; i < client->count; i++) {
+      if (client->replies[i].piece != piece) continue;
+      client->replies[i].is_waiting = false;
+      is_asked = true;
+    }
+    if (is_asked && !send_replies(client)) drop(client);
+  }
+}
+
 static bool take_greeting(struct client *client) {
   if (memcmp(client->input, file.id, sizeof file.id) != 0) return false;
   client->is_greeted = true;
@@ -92,7 +105,7 @@ static bool take_request(struct client *client) {
   if (piece >= file.pieces || client->count == MAX_ASKED) return false;
   bool is_waiting = stored_piece(piece) == NULL && (word == piece || is_asked_of_server(piece));
   client->replies[client->count++] = (struct reply){piece, is_waiting};
-  if (is_waiting) want_for_peer(piece);
+  if (is_waiting) want_for_peer(piece, offer_piece);
   return true;
 }
 
@@ -105,19 +118,6 @@ static void handle_client(struct connection *connection) {
     if (progress == COMPLETE && !(is_greeted ? take_request(client) : take_greeting(client))) progress = BROKEN;
   }
   if (progress == BROKEN || !send_replies(client)) drop(client);
-}
-
-// Sends a piece that has just arrived to the nodes that wait for it.
-void offer_piece(uint32_t piece) {
-  EACH_CLIENT(client) {
-    bool is_asked = false;
-    for (int i = 0; i < client->count; i++) {
-      if (client->replies[i].piece != piece) continue;
-      client->replies[i].is_waiting = false;
-      is_asked = true;
-    }
-    if (is_asked && !send_replies(client)) drop(client);
-  }
 }
 
 // An address gets one entry, and strangers give way, so that nobody can keep the group out.
