@@ -74,6 +74,7 @@ test/long/sealed-server.test.ts: { load: multi, measured: 3.6, shares: sealed-de
 test/long/service.test.ts: { load: single, measured: 1.4 }
 test/long/shared.test.ts: { load: single, measured: 4.8 }
 test/long/start.test.ts: { load: multi, measured: 3.1 }
+test/long/stream.test.ts: { load: multi, estimated: 12 }
 test/long/together.test.ts: { load: alone, measured: 8 }
 test/long/torture.test.ts: { load: multi, measured: 24.8, shares: small-saved-nodes }
 test/long/unattended.test.ts: { load: multi, measured: 19.5 }
