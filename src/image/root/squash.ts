@@ -38,6 +38,9 @@ const compressionArgs = [
 ] as const;
 const blockArgs = ['-b', '262144'];
 
+/** By default, mksquashfs fills a quarter of the memory with input, at the cost of a running server's cache. */
+const memoryArgs = ['-mem', '256M'];
+
 /** Earlier versions of mksquashfs pack only directories. */
 const firstWithTar = '4.5';
 
@@ -72,7 +75,7 @@ export async function packSquashfs(options: SquashOptions): Promise<void> {
   const possible = compressionArgs.filter(({ since }) => isAtLeast(version, since));
   const { name, args } =
     possible.find((each) => options.compressions?.includes(each.name)) ?? possible[0] ?? compressionArgs[1];
-  await (readsTar ? packTar : packDirectory)(options, ['-comp', name, ...args, ...blockArgs]);
+  await (readsTar ? packTar : packDirectory)(options, ['-comp', name, ...args, ...blockArgs, ...memoryArgs]);
 }
 
 async function packDirectory(options: SquashOptions, compression: readonly string[]): Promise<void> {
