@@ -73,14 +73,17 @@ static bool send_with_socket(struct message *message) {
   return true;
 }
 
+static void add_number(struct message *message, uint16_t type, uint64_t value) {
+  add_attribute(message, type, &value, sizeof value);
+}
+
 static void connect_device(void) {
   struct message message;
   begin_message(&message, NBD_GENL_FAMILY_NAME, NBD_CMD_CONNECT);
-  add_attribute(&message, NBD_ATTR_SIZE_BYTES, &(uint64_t){file.size}, sizeof(uint64_t));
-  add_attribute(&message, NBD_ATTR_BLOCK_SIZE_BYTES, &(uint64_t){512}, sizeof(uint64_t));
-  add_attribute(&message, NBD_ATTR_SERVER_FLAGS, &(uint64_t){NBD_FLAG_HAS_FLAGS | NBD_FLAG_READ_ONLY},
-                sizeof(uint64_t));
-  add_attribute(&message, NBD_ATTR_DEAD_CONN_TIMEOUT, &(uint64_t){RECONNECT_SECONDS}, sizeof(uint64_t));
+  add_number(&message, NBD_ATTR_SIZE_BYTES, file.size);
+  add_number(&message, NBD_ATTR_BLOCK_SIZE_BYTES, 512);
+  add_number(&message, NBD_ATTR_SERVER_FLAGS, NBD_FLAG_HAS_FLAGS | NBD_FLAG_READ_ONLY);
+  add_number(&message, NBD_ATTR_DEAD_CONN_TIMEOUT, RECONNECT_SECONDS);
   if (!send_with_socket(&message)) fail("cannot make an NBD device: %m");
   device_index = *(const uint32_t *)find_attribute(&message, NBD_ATTR_INDEX);
   char path[64];
