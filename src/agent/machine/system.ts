@@ -35,7 +35,12 @@ export interface SystemState {
 }
 
 /** Calls `onState` initially and on each change, until `signal` aborts. */
-export function watchSystem(onState: (state: SystemState) => void, signal: AbortSignal, units = systemdUnits): void {
+export function watchSystem(
+  onState: (state: SystemState) => void,
+  signal: AbortSignal,
+  units = systemdUnits,
+  later: (poll: () => void, delayMs: number) => NodeJS.Timeout | undefined = setTimeout,
+): void {
   const startedAt = performance.now();
   let last: string | undefined;
   let lastSummary = '';
@@ -64,7 +69,7 @@ export function watchSystem(onState: (state: SystemState) => void, signal: Abort
     if (isUp(last ?? '')) polls++;
     if (!isUnchanged || polls <= firstPolls || polls % unchangedPolls === 0)
       report(await query([], systemctlTimeoutMs));
-    if (!signal.aborted) timer = setTimeout(() => void poll(), isUp(last ?? '') ? bootedPollMs : bootingPollMs);
+    if (!signal.aborted) timer = later(() => void poll(), isUp(last ?? '') ? bootedPollMs : bootingPollMs);
   };
   signal.addEventListener('abort', () => clearTimeout(timer), { once: true });
   void poll();

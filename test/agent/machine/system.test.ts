@@ -2,11 +2,10 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { openrcState, parseUnitNames, type SystemState, watchSystem } from '../../../src/agent/machine/system.ts';
 import { top } from '../../reference/logged.ts';
-import { fakeProgram } from '../../support/on-path.ts';
+import { fakeProgram, fakeShellProgram } from '../../support/on-path.ts';
 
 test('the first 16 valid unit names are taken from the first column', () => {
   const lines = [
@@ -47,30 +46,28 @@ test('failed units are queried and reported only for a degraded system', async (
 });
 
 test('after the first minutes, systemctl is not started again until a unit starts or ends', async () => {
-  const systemctl = fakeProgram('systemctl', "console.log('running');");
+  const systemctl = fakeShellProgram('systemctl', /* sh */ 'echo running');
   const units = join(systemctl.directory, 'units');
   mkdirSync(units);
   const ending = new AbortController();
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   onTestFinished(() => {
     ending.abort();
-    vi.useRealTimers();
     systemctl.remove();
   });
-  /** A poll is over when it has set the timer of the next one. */
-  async function callsAfterPoll(): Promise<number> {
-    while (vi.getTimerCount() === 0) await delay(10);
+  // A poll is over when it has scheduled the next one.
+  let scheduled = Promise.withResolvers<() => void>();
+  const later = (poll: () => void): undefined => void scheduled.resolve(poll);
+  watchSystem(() => {}, ending.signal, units, later);
+  async function callsAfterNextPoll(): Promise<number> {
+    const poll = await scheduled.promise;
+    scheduled = Promise.withResolvers();
+    poll();
+    await scheduled.promise;
     return systemctl.calls().filter((args) => !args.includes('--wait')).length;
   }
-  watchSystem(() => {}, ending.signal, units);
-  expect(await callsAfterPoll()).toBe(1);
-  for (const calls of [2, 3, 4, 5, 6, 6]) {
-    vi.advanceTimersByTime(30_000);
-    expect(await callsAfterPoll()).toBe(calls);
-  }
+  for (const calls of [2, 3, 4, 5, 6, 6]) expect(await callsAfterNextPoll()).toBe(calls);
   utimesSync(units, 1, 1);
-  vi.advanceTimersByTime(30_000);
-  expect(await callsAfterPoll()).toBe(7);
+  expect(await callsAfterNextPoll()).toBe(7);
 });
 
 test('the serial console may appear arbitrarily late', () => {
