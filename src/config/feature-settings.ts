@@ -91,8 +91,15 @@ export interface FeatureSettings<
   toFarm?(config: Config<Keys, UserKeys, GroupKeys>, farm: Farm): Partial<Farm>;
   /** Does the same for each network, before `toFarm`. */
   toNetwork?(config: Values<Keys>, text: Values<NetworkKeys>, network: Network): Partial<Network>;
-  /** Returns the optional fields that it adds to a `Profile`. Each of `values` is from the nearest profile that sets it. */
-  toProfile?(values: Values<ProfileKeys>): Partial<Profile>;
+  /**
+   * Returns the optional fields that it adds to a `Profile`. Each of `values` is from the nearest profile that sets it.
+   * For values that add up, `lineage` has the profile and its ancestors, the nearest first.
+   */
+  toProfile?(
+    values: Values<ProfileKeys>,
+    lineage: readonly Values<ProfileKeys>[],
+    config: Values<Keys>,
+  ): Partial<Profile>;
   /** Returns the errors that no single key's schema can find. */
   check?(config: Config<Keys, UserKeys, GroupKeys>, farm: Farm): readonly ValidationIssue[];
   /** Returns values that templates find under `farm`. `secret` is state/key. */

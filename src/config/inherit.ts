@@ -28,16 +28,16 @@ export function withFarmDefaults({ profiles, local_boot }: FarmConfig): FarmConf
 }
 
 /** Resolves all profiles, reporting missing parents and cycles. */
-export function resolveProfiles(texts: FarmConfig['profiles']): {
+export function resolveProfiles(config: FarmConfig): {
   readonly profiles: readonly Profile[];
   readonly issues: readonly ValidationIssue[];
 } {
   const errors: ValidationIssue[] = [];
   const profiles: Profile[] = [];
-  for (const name of Object.keys(texts)) {
-    const line = lineage(name, texts);
+  for (const name of Object.keys(config.profiles)) {
+    const line = lineage(name, config.profiles);
     if (typeof line === 'string') errors.push({ path: ['profiles', name, 'inherit'], message: line });
-    else profiles.push(profileOf(name, line));
+    else profiles.push(profileOf(name, line, config));
   }
   return { profiles, issues: errors };
 }
@@ -56,7 +56,7 @@ function lineage(name: string, texts: FarmConfig['profiles']): readonly (readonl
   return line;
 }
 
-function profileOf(name: string, line: readonly (readonly [string, ProfileText])[]): Profile {
+function profileOf(name: string, line: readonly (readonly [string, ProfileText])[], config: FarmConfig): Profile {
   const layers = line.map(([each, text]) => ({ where: `profile ${each}`, text }));
   return {
     name,
@@ -72,17 +72,20 @@ function profileOf(name: string, line: readonly (readonly [string, ProfileText])
     })),
     rootAccess: accessOf(nearest(line, 'root_access') ?? defaultRootAccess),
     ...valuesOf(layers),
-    ...featureFields(line.map(([, text]) => text)),
+    ...featureFields(
+      line.map(([, text]) => text),
+      config,
+    ),
   };
 }
 
 /** Returns what the features add to a profile. `texts` are the profile and its ancestors, the nearest first. */
-function featureFields(texts: readonly Readonly<Record<string, unknown>>[]): Partial<Profile> {
+function featureFields(texts: readonly Readonly<Record<string, unknown>>[], config: FarmConfig): Partial<Profile> {
   const fields: Partial<Profile> = {};
   for (const feature of featureSettings()) {
     const keys = Object.keys(feature.profileKeys ?? {});
     const values = keys.map((key) => [key, texts.find((text) => text[key] !== undefined)?.[key]]);
-    Object.assign(fields, feature.toProfile?.(Object.fromEntries(values)));
+    Object.assign(fields, feature.toProfile?.(Object.fromEntries(values), texts, config));
   }
   return fields;
 }

@@ -59,7 +59,7 @@ export function validateFarm(
   const unreachable = linkErrors(data.networks);
   if (unreachable.length > 0) return { issues: unreachable };
   const errors: ValidationIssue[] = [];
-  const { profiles, issues: orphans } = resolveProfiles(data.profiles);
+  const { profiles, issues: orphans } = resolveProfiles(data);
   if (orphans.length > 0) return { issues: orphans };
   const profileNames = profiles.map(({ name }) => name);
   for (const [path, unknown] of policies(data)) errors.push(...policyProfileErrors(path, unknown, profileNames));

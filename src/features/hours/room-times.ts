@@ -1,7 +1,7 @@
 // Tells what time it is in the rooms, and which of them are open. Pure.
 import type { Farm } from '../../config/farm.ts';
 import { openingSoonMs } from './rules.ts';
-import { dayNames, formatWallTime, openingAt, wallTime } from './schedule.ts';
+import { dayNames, formatWallTime, type Hours, openingAt, wallTime } from './schedule.ts';
 import type { Zone } from './time-zone.ts';
 
 export interface RoomTimes {
@@ -29,9 +29,17 @@ export function hasHours({ nodes }: Pick<Farm, 'nodes'>): boolean {
   return nodes.some(({ profile }) => profile.hours !== undefined);
 }
 
-export function roomTimes({ nodes }: Pick<Farm, 'nodes'>, { name: zone, timeZone }: Zone, instant: number): RoomTimes {
-  const hours = new Map(nodes.flatMap(({ profile }) => (profile.hours ? [[profile.name, profile.hours]] : [])));
-  const profiles = [...hours].map(([name, { ranges, holidays }]) => ({
+/** Returns the hours of each profile that has nodes. */
+export function roomHours({ nodes }: Pick<Farm, 'nodes'>): ReadonlyMap<string, Hours> {
+  return new Map(nodes.flatMap(({ profile }) => (profile.hours ? [[profile.name, profile.hours]] : [])));
+}
+
+export function roomTimes(
+  rooms: ReadonlyMap<string, Hours>,
+  { name: zone, timeZone }: Zone,
+  instant: number,
+): RoomTimes {
+  const profiles = [...rooms].map(([name, { ranges, holidays }]) => ({
     name,
     opening: openingAt({ ranges, holidays, timeZone }, instant),
     opensSoon: openingAt({ ranges, holidays, timeZone }, instant + openingSoonMs) !== undefined,

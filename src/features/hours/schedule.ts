@@ -1,11 +1,27 @@
-// Reads opening hours and holidays, and tells whether a room is open at a given moment. Pure.
+// Tells whether a room is open at a given moment, and formats its days and times. Pure.
 //
 // Everything is compared in wall-clock time, so daylight saving time needs no rule of its own. An opening at a time that
 // is skipped begins when the clock has passed it, and an hour that is repeated belongs to the same opening.
-import { isoDay } from '../../base/days.ts';
 
 export const dayNames = ['Sun', 'Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat'] as const;
-const minutesPerDay = 24 * 60;
+export const monthNames = [
+  'January',
+  'February',
+  'March',
+  'April',
+  'May',
+  'June',
+  'July',
+  'August',
+  'September',
+  'October',
+  'November',
+  'December',
+] as const;
+export const minutesPerDay = 24 * 60;
+
+/** A holiday of more days than this, which are half a year, is probably a slip. */
+export const maxUsualHolidayDays = 183;
 
 /** Times are minutes after the midnight that begins `day`, so `to` exceeds a day if the range passes midnight. */
 export interface WeeklyRange {
@@ -21,69 +37,57 @@ export interface Holiday {
   readonly last: string;
 }
 
-export interface Schedule {
+export interface Hours {
   readonly ranges: readonly WeeklyRange[];
   readonly holidays: readonly Holiday[];
+}
+
+export interface Schedule extends Hours {
   /** An IANA name, such as `Europe/Berlin`, or an offset. */
   readonly timeZone: string;
 }
 
-/** Reads a line such as `Mon-Wed,Fri 07:30-12:00,13:00-17:00`. Returns undefined if it is malformed. */
-export function parseHours(line: string): readonly WeeklyRange[] | undefined {
-  const [, dayList, timeList] = /^([a-z][a-z, -]*?) +(\d.*)$/i.exec(line.trim()) ?? [];
-  const days = parseList(dayList, parseDays)?.flat();
-  const times = parseList(timeList, parseTimes);
-  return times && days && [...new Set(days)].flatMap((day) => times.map((range) => ({ day, ...range })));
-}
-
-function parseList<Item>(list: string | undefined, parse: (text: string) => Item | undefined): Item[] | undefined {
-  const items = list?.split(',').map((text) => parse(text.trim()));
-  return items?.every((item) => item !== undefined) ? items : undefined;
-}
-
-/** A range may pass the weekend, as `Sat-Mon` does. */
-function parseDays(text: string): readonly number[] | undefined {
-  const numbers = text
-    .split('-')
-    .map((word) => dayNames.findIndex((name) => name.toLowerCase() === word.toLowerCase()));
-  const [first = -1, last = first] = numbers;
-  if (numbers.length > 2 || numbers.includes(-1)) return undefined;
-  return Array.from({ length: ((last - first + 7) % 7) + 1 }, (_, index) => (first + index) % 7);
-}
-
-function parseTimes(text: string): Omit<WeeklyRange, 'day'> | undefined {
-  const match = /^(\d\d?):([0-5]\d)-(\d\d?):([0-5]\d)$/.exec(text);
-  if (match === null) return undefined;
-  const from = Number(match[1]) * 60 + Number(match[2]);
-  const to = Number(match[3]) * 60 + Number(match[4]);
-  if (from >= minutesPerDay || to > minutesPerDay || from === to) return undefined;
-  // `7:30-5:00` is meant to end in the afternoon, so a range that passes midnight must say `05:00`.
-  if (to < from && match[3]?.length === 1) return undefined;
-  return { from, to: to > from ? to : to + minutesPerDay };
-}
-
-/** Reads a day, or two with `..` between them. Returns undefined if that is malformed. */
-export function parseHoliday(text: string): Holiday | undefined {
-  const days = text.split('..').map((day) => day.trim());
-  const [first = '', last = first] = days;
-  if (days.length > 2 || !days.every(isDay) || first.length !== last.length) return undefined;
-  return isYearly(first) || first <= last ? { first, last } : undefined;
-}
-
-function isYearly(day: string): boolean {
+export function isYearly(day: string): boolean {
   return day.length === 'MM-DD'.length;
 }
 
-function isDay(text: string): boolean {
-  // A leap year has every day that recurs.
-  const [, year = '2000', month, day] = /^(?:(\d{4})-)?(\d\d)-(\d\d)$/.exec(text) ?? [];
-  return isoDay(Number(year), Number(month), Number(day)) !== undefined;
+export function isHoliday(holidays: readonly Holiday[], date: Temporal.PlainDate): boolean {
+  const whole = date.toString();
+  return holidays.some(({ first, last }) => {
+    const day = isYearly(first) ? whole.slice('YYYY-'.length) : whole;
+    // A yearly range may pass New Year.
+    return first <= last ? first <= day && day <= last : first <= day || day <= last;
+  });
 }
 
-function includesDay({ first, last }: Holiday, date: string): boolean {
-  const day = isYearly(first) ? date.slice('YYYY-'.length) : date;
-  // A yearly range may pass New Year.
-  return first <= last ? first <= day && day <= last : first <= day || day <= last;
+/** A yearly day is taken in a leap year, which has all of them. */
+function dateOf(day: string): Temporal.PlainDate {
+  return Temporal.PlainDate.from(isYearly(day) ? `2000-${day}` : day);
+}
+
+export function daysOf({ first, last }: Holiday): number {
+  return dateOf(first).until(dateOf(last)).days + (last < first ? 367 : 1);
+}
+
+function dayAndMonth({ day, month }: Temporal.PlainDate): string {
+  return `${day} ${monthNames[month - 1]?.slice(0, 3)}`;
+}
+
+/** Formats a day as `Mon 11 Jan`, or `Mon 11 Jan 2027`. */
+export function formatDay(date: Temporal.PlainDate, withYear: boolean): string {
+  return `${dayNames[date.dayOfWeek % 7]} ${dayAndMonth(date)}${withYear ? ` ${date.year}` : ''}`;
+}
+
+/** Formats a holiday as farm.yaml may have it: `24 Dec to 6 Jan`, or `6 May 2027`. */
+export function formatHoliday({ first, last }: Holiday): string {
+  const format = (day: string): string => dayAndMonth(dateOf(day)) + (isYearly(day) ? '' : ` ${dateOf(day).year}`);
+  return first === last ? format(first) : `${format(first)} to ${format(last)}`;
+}
+
+/** Formats a time of a `WeeklyRange` as `07:30`. The midnight that ends the day is `24:00`. */
+export function formatTime(minutes: number): string {
+  if (minutes === minutesPerDay) return '24:00';
+  return new Temporal.PlainTime().add({ minutes }).toString({ smallestUnit: 'minute' });
 }
 
 /** Returns the time on the wall in `timeZone`. Throws `RangeError` for an unknown zone. */
@@ -108,7 +112,7 @@ export function openingAt({ ranges, holidays, timeZone }: Schedule, instant: num
       const sinceMidnight = ((dayOfWeek - day + 7) % 7) * minutesPerDay + hour * 60 + minute;
       return sinceMidnight < from || sinceMidnight >= to ? [] : now.subtract({ minutes: sinceMidnight - from });
     })
-    .filter((beginning) => !holidays.some((holiday) => includesDay(holiday, beginning.toPlainDate().toString())))
+    .filter((beginning) => !isHoliday(holidays, beginning.toPlainDate()))
     .map(formatWallTime)
     .sort()
     .at(-1);

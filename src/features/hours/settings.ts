@@ -1,8 +1,12 @@
-// The keys `hours`, `holidays` and `off_after` of a profile, and `hours_time_zone` of farm.yaml.
+// The keys `hours`, `holidays` and `off_after` of a profile, and `holidays` and `hours_time_zone` of the whole farm.
 import * as z from 'zod';
 import { defineSettings } from '../../config/feature-settings.ts';
 import { parseDuration } from '../../config/quantities.ts';
-import { parseHoliday, parseHours, type Schedule, wallTime } from './schedule.ts';
+import type { Hours } from './schedule.ts';
+import { Unreadable } from './written.ts';
+import { expectedHolidays, parseHolidays, type WrittenHolidays } from './written-holidays.ts';
+import { expectedHours, parseHours } from './written-hours.ts';
+import { parseZone } from './zone-name.ts';
 
 declare module '../../config/farm.ts' {
   interface Farm {
@@ -10,7 +14,7 @@ declare module '../../config/farm.ts' {
     readonly hoursTimeZone?: string | undefined;
   }
   interface Profile {
-    readonly hours?: Omit<Schedule, 'timeZone'> & { readonly offAfterMs: number };
+    readonly hours?: Hours & WrittenHolidays & { readonly offAfterMs: number };
   }
 }
 
@@ -19,39 +23,37 @@ const defaultOffAfterSeconds = 15 * 60;
 /** The longest `hours` or `holidays`, which is enough for 400 ranges of days. The server goes through them in each round. */
 const maxLength = 10_000;
 
-/**
- * Accepts one text or a list of them, and applies `parse` to each line. The list is joined with commas and cut at
- * `separator`, because YAML cuts `[Mon,Wed 08:00-12:00]` at each comma, and text without brackets at none.
- */
-function linesSchema<Item>(separator: RegExp, parse: (text: string) => Item | undefined, expected: string) {
-  return z.union([z.string(), z.array(z.string())], { error: expected }).transform((value, context) => {
-    const texts = [value].flat();
-    const joined = texts.join(',');
-    if (joined.length > maxLength) {
-      context.addIssue({ code: 'custom', message: `expected at most ${maxLength} characters, not ${joined.length}` });
-      return [];
+/** Makes a transform of `parse`. A list is joined, because YAML cuts `[Mon,Wed 08:00-12:00]` at each comma. */
+function readWith<Value>(parse: (text: string) => Value) {
+  return (value: string | readonly string[], context: z.RefinementCtx): Value => {
+    const text = [value].flat().join(',');
+    try {
+      if (text.length > maxLength) throw new Unreadable(`expected at most ${maxLength} characters, not ${text.length}`);
+      return parse(text);
+    } catch (error) {
+      if (!(error instanceof Unreadable)) throw error;
+      context.addIssue({ code: 'custom', message: error.message });
+      return z.NEVER;
     }
-    const lines = texts.length === 0 ? [] : joined.split(separator);
-    return lines.flatMap((text) => {
-      const item = parse(text);
-      if (item !== undefined) return [item];
-      context.addIssue({ code: 'custom', message: `${expected}, not ${JSON.stringify(text)}` });
-      return [];
-    });
-  });
+  };
 }
 
-const commaBetweenTimeAndDay = /(?<=\d) *, *(?=[a-z])/i;
-const hoursSchema = linesSchema(
-  commaBetweenTimeAndDay,
-  (line) => (line === 'off' ? [] : parseHours(line)),
-  'expected days and times on the 24-hour clock, such as `Mon-Fri 07:30-17:00` or `Sat 22:00-02:00`, or off',
+function textOrList(error: string) {
+  return z.union([z.string(), z.array(z.string())], { error });
+}
+
+const isOff = (text: string): boolean => /^(?:off)?$/i.test(text);
+const hoursSchema = textOrList(expectedHours).transform(readWith((text) => (isOff(text) ? [] : parseHours(text))));
+const holidaysSchema = textOrList(expectedHolidays).transform(
+  readWith((text) => (isOff(text) ? 'off' : parseHolidays(text))),
 );
-const holidaysSchema = linesSchema(
-  / *, */,
-  parseHoliday,
-  'expected a day such as 2027-05-06, 12-25 for every year, or a range such as 2027-07-01..2027-08-15',
-);
+
+/** Adds up the holidays of a profile, its ancestors and the farm, as far as the first that has `off`. */
+function allHolidays(nearestFirst: readonly (WrittenHolidays | 'off' | undefined)[]): WrittenHolidays {
+  const end = nearestFirst.includes('off') ? nearestFirst.indexOf('off') : undefined;
+  const lists = nearestFirst.slice(0, end).filter((list) => typeof list === 'object');
+  return { holidays: lists.flatMap(({ holidays }) => holidays) };
+}
 
 /** A number alone would be seconds, as elsewhere in farm.yaml, but whoever writes `15` here means minutes. */
 const expectedDuration = 'expected a time with its unit, such as 15m, or infinite';
@@ -60,19 +62,10 @@ const offAfterSchema = z
   .transform((text) => (/\d$/.test(text) ? 0 : (parseDuration(text) ?? 0)))
   .refine((seconds) => seconds > 0, expectedDuration);
 
-function isTimeZone(name: string): boolean {
-  try {
-    wallTime(0, name);
-    return true;
-  } catch (error) {
-    if (error instanceof RangeError) return false;
-    throw error;
-  }
-}
-
 export const settings = defineSettings({
   keys: {
-    hours_time_zone: z.string().refine(isTimeZone, 'expected a time zone such as Europe/Berlin').optional(),
+    hours_time_zone: z.string().transform(readWith(parseZone)).optional(),
+    holidays: holidaysSchema.optional(),
   },
   profileKeys: {
     hours: hoursSchema.optional(),
@@ -80,6 +73,9 @@ export const settings = defineSettings({
     off_after: offAfterSchema.optional(),
   },
   toFarm: ({ hours_time_zone: hoursTimeZone }) => (hoursTimeZone === undefined ? {} : { hoursTimeZone }),
-  toProfile: ({ hours = [], holidays = [], off_after: seconds = defaultOffAfterSeconds }) =>
-    hours.flat().length === 0 ? {} : { hours: { ranges: hours.flat(), holidays, offAfterMs: seconds * 1000 } },
+  toProfile({ hours: ranges = [], off_after: seconds = defaultOffAfterSeconds }, lineage, config) {
+    if (ranges.length === 0) return {};
+    const holidays = allHolidays([...lineage, config].map((layer) => layer.holidays));
+    return { hours: { ranges, ...holidays, offAfterMs: seconds * 1000 } };
+  },
 });

@@ -10,7 +10,7 @@ import type { NodeStatus } from '../../nodes/machines/status-response.ts';
 import type { ServerContext } from '../../server/feature-server.ts';
 import type { HoursEffects } from './effects.ts';
 import type { Trouble } from './problems.ts';
-import { hasHours, type RoomTimes, roomTimes } from './room-times.ts';
+import { hasHours, type RoomTimes, roomHours, roomTimes } from './room-times.ts';
 import { hasFailedToWake, ignoresOrders, maySwitchOff, type NodeMemory, nextStep, type Situation } from './rules.ts';
 
 const roundMs = 2000;
@@ -73,7 +73,7 @@ export class Timekeeper {
     const { farm } = live.published;
     const instant = clock.now();
     const zone = hasHours(farm) ? await this.effects.zones.at(farm.hoursTimeZone, instant) : undefined;
-    this.times = zone && roomTimes(farm, zone, instant);
+    this.times = zone && roomTimes(roomHours(farm), zone, instant);
     const subjects = this.times === undefined ? [] : this.subjects(farm.nodes, this.times);
     if (subjects.length > 0) this.followNames(farm.nodes);
     this.context.checkPower(subjects.map(({ node }) => node));

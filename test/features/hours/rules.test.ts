@@ -8,11 +8,12 @@ import {
   nextStep,
   openingSoonMs,
 } from '../../../src/features/hours/rules.ts';
-import { formatWallTime, openingAt, parseHours, wallTime } from '../../../src/features/hours/schedule.ts';
+import { formatWallTime, openingAt, wallTime } from '../../../src/features/hours/schedule.ts';
+import { parseHours } from '../../../src/features/hours/written-hours.ts';
 import type { AgentSummary, NodeStatus } from '../../../src/nodes/machines/status-response.ts';
 
 const minuteMs = 60_000;
-const schedule = { ranges: parseHours('Mon-Fri 07:30-17:00')!, holidays: [], timeZone: 'UTC' };
+const schedule = { ranges: parseHours('Mon-Fri 07:30-17:00'), holidays: [], timeZone: 'UTC' };
 
 /** A PC that obeys at once. Times are of January 2027, whose 4th is a Monday: `04 07:30`. */
 class Room {
@@ -43,7 +44,7 @@ class Room {
   }
 
   setHours(hours: string): this {
-    this.schedule = { ...schedule, ranges: parseHours(hours)! };
+    this.schedule = { ...schedule, ranges: parseHours(hours) };
     return this;
   }
 

@@ -1,7 +1,8 @@
 // Tests how farm.yaml's hours and holidays are read, and when a room is open.
 import { expect, it } from 'vitest';
 import { parseFarm } from '../../../src/config/config.ts';
-import { openingAt } from '../../../src/features/hours/schedule.ts';
+import { outlookFindings } from '../../../src/features/hours/doctor.ts';
+import { formatHoliday, openingAt } from '../../../src/features/hours/schedule.ts';
 
 function farmWith(profile: string, zone = 'UTC', ofNode = '') {
   return parseFarm(
@@ -70,7 +71,7 @@ it('opens when the clock has skipped the time, and only once when it repeats it'
 });
 
 it('inherits each key, takes a list of lines, and `off` cancels the hours', () => {
-  const farm = farmWith('holidays: 01-04', 'UTC', 'hours: [Mon-Fri 08:00-16:00, Sat 09:00-12:00]');
+  const farm = farmWith('holidays: 4 Jan', 'UTC', 'hours: [Mon-Fri 08:00-16:00, Sat 09:00-12:00]');
   expect(openings(farm, '2027-01-04T10:00', '2027-01-09T10:00')).toEqual(['closed', '2027-01-09 09:00']);
   expect(farmWith('hours: Mon 08:00-16:00', 'UTC', 'hours: off').nodes[0]?.profile.hours).toBeUndefined();
 });
@@ -93,18 +94,96 @@ it('takes a night that ends at 05:00, `off_after` with its unit, and an empty li
   });
 });
 
+const hoursOf = (key: string, text: string) =>
+  farmWith(`${key === 'hours' ? '' : 'hours: Mon 08:00-16:00, '}${key}: ${JSON.stringify(text)}`).nodes[0]?.profile
+    .hours;
+
 it.each([
-  ['hours: Mon-Fri 7:30-5:00', '24-hour clock'],
+  'Mon–Fri 08:00–17:00',
+  'Mon — Fri\u00a08:00 − 17:00',
+  'Monday-Friday 08:00-17:00',
+  'Mondays to Fridays: 8.00 to 17.00',
+  'Monday through Friday, from 8 a.m. to 5 p.m.',
+  'MO-FR 8-17',
+  'Mon.-Fri. 8h-17h00',
+  'Mon Tues Weds Thurs & Fri 0800-1700',
+  'Mon/Tue 8AM-5PM; Wed, Thu and Fri 08:00:00-17:00:00;',
+  'Mon-Wed 08:00-17:00\nThu-Fri 08:00-17:00\nSat-Sun closed\n',
+  'Mon-Wed 08:00-17:00 Thu-Fri 08:00-17:00',
+])('reads %j as the days from Monday to Friday, from 8 to 17', (text) => {
+  expect(hoursOf('hours', text)?.ranges).toEqual([1, 2, 3, 4, 5].map((day) => ({ day, from: 480, to: 1020 })));
+});
+
+it.each([
+  ['12am-12pm', 0, 12],
+  ['12pm-12am', 12, 24],
+  ['10pm-2am', 22, 26],
+  ['18:00-0:00', 18, 24],
+  ['5:00-22:00', 5, 22],
+  ['7:00-9:00', 7, 9],
+])('reads the times %s as %i to %i', (times, from, to) => {
+  expect(hoursOf('hours', `daily ${times}`)?.ranges[0]).toEqual({ day: 1, from: from * 60, to: to * 60 });
+});
+
+it('takes a line that lengthens a day, before or after the general one', () => {
+  for (const hours of ['Mon-Fri 8-17, Wed 8-20', 'Wed 8-20, Mon-Fri 8-17'])
+    expect(openings(farmWith(`hours: "${hours}"`), '2027-01-06T19:00')).toEqual(['2027-01-06 08:00']);
+});
+
+it.each([
+  ['2027-07-01 – 2027-08-15', '2027-07-01..2027-08-15'],
+  ['2027/7/1 to 2027/8/15', '2027-07-01..2027-08-15'],
+  ['1st July 2027…15 Aug. 2027', '2027-07-01..2027-08-15'],
+  ['July 1, 2027 - August 15, 2027, 2028-01-03', '2027-07-01..2027-08-15 2028-01-03..2028-01-03'],
+  ['5 April..2 May', '04-05..05-02'],
+  ['24–31 Dec; Sept 1-3, 2027\n', '12-24..12-31 2027-09-01..2027-09-03'],
+  ['05-01, 12-25', '05-01..05-01 12-25..12-25'],
+  ['01-01', '01-01..01-01'],
+])('reads the holidays %j', (text, expected) => {
+  const holidays = hoursOf('holidays', text)?.holidays.map(({ first, last }) => `${first}..${last}`);
+  expect(holidays?.join(' ')).toBe(expected);
+});
+
+it.each([
+  ['', '', ['1 Feb']],
+  ['holidays: 2 Feb', 'holidays: 3 Feb', ['3 Feb', '2 Feb', '1 Feb']],
+  ['holidays: 2 Feb', 'holidays: off', []],
+  ['holidays: 2 Feb', 'holidays: []', []],
+  ['holidays: off', 'holidays: 3 Feb', ['3 Feb']],
+])("with %j in its parent and %j, a room adds the farm's holidays up to %j", (parent, own, expected) => {
+  const farm = farmWith(`hours: Mon 08:00-16:00, ${parent}`, 'UTC\nholidays: 1 Feb', own);
+  expect(farm.nodes[0]?.profile.hours?.holidays.map(formatHoliday)).toEqual(expected);
+});
+
+it.each([
+  ['hours: Mon-Fri 7:30-5:00', 'write 07:30-17:00 or 07:30-05:00'],
+  ['hours: "Mon 8:00-12:00, 1:00-5:00"', 'write 13:00-17:00 or 01:00-05:00'],
+  ['hours: Mon 9-5pm', 'am or pm after both times'],
+  ['hours: Mon 9am-17pm', '"9am-17pm" is not a range of times'],
   ['hours: [Mon-Fri 07:30-17:00, Sat]', 'not "Sat"'],
+  ['hours: [Mon-Fri 08:00-17:00, Wed 08:00-12:00]', 'take its days out of "Mon-Fri 08:00-17:00"'],
+  ['hours: [Mon-Sun 08:00-17:00, Sun closed]', '"Sun closed": it changes nothing'],
+  ['hours: [Mon 08:00-17:00, off]', 'not "off"'],
+  ['hours: Mon-Wed-Fri 08:00-17:00', 'put commas between single days'],
   ['off_after: 15', 'with its unit'],
   ['off_after: "15"', 'with its unit'],
   ['hours: 07:30-17:00', 'Mon-Fri 07:30-17:00'],
-  ['hours: Mo-Fr 07:30-17:00', '"Mo-Fr 07:30-17:00"'],
-  ['hours: Mon 07:30-24:01', 'expected days and times'],
-  ['hours: Mon 07:30-07:30', 'expected days and times'],
-  ['holidays: [2027-02-29]', '"2027-02-29"'],
-  ['holidays: [2027-08-15..2027-07-01]', 'expected a day'],
-  ['holidays: [2027-07-01..08-15]', 'expected a day'],
+  ['hours: Mo-Do 07:30-17:00', '"Do" is not a day'],
+  ['hours: T 07:30-17:00', '"T" is not a day'],
+  ['hours: Mon 07:30-24:01', 'not a range of times'],
+  ['hours: Mon 07:30-07:30', 'a whole day is 00:00-24:00'],
+  ['holidays: [2027-02-29]', 'there is no day 2027-02-29'],
+  ['holidays: [2027-08-15..2027-07-01]', 'it ends before it begins'],
+  ['holidays: [2027-07-01..08-15]', 'give both days a year'],
+  ['holidays: [01-05]', 'write `5 Jan` or `1 May`'],
+  ['holidays: [01-07..01-09, 2027-12-24]', 'write `7 Jan to 9 Jan` or `1 Jul to 1 Sep`'],
+  ['holidays: [12-25, 05-04..02-05]', 'write `4 May to 5 Feb` or `5 Apr to 2 May`'],
+  ['holidays: [24-12]', '24-12 has the day first'],
+  ['holidays: [05.04.2027]', 'the order of day and month'],
+  ['holidays: [5/4]', 'the order of day and month'],
+  ['holidays: [05-04-2027..02-05-2027]', 'the order of day and month'],
+  ['holidays: [24. Dez]', 'Dez is not a month'],
+  ['holidays: [Easter]', 'expected a day'],
   ['off_after: soon', 'such as 15m'],
 ])('refuses %s', (profile, message) => {
   expect(() => farmWith(profile)).toThrow(message);
@@ -116,6 +195,50 @@ it('takes each day of a line once, and refuses a line beyond the limit', () => {
   expect(() => farmWith(line(1000))).toThrow('expected at most 10000 characters');
 });
 
-it('refuses an unknown time zone', () => {
-  expect(() => farmWith('', 'Europe/Bern')).toThrow('expected a time zone');
+it.each([
+  ['Europe/Bern', 'expected a time zone'],
+  ['BST', 'Europe/London'],
+  ['GMT', 'Europe/London'],
+  ['est', 'America/New_York'],
+  ['"+01:00"', 'does not follow daylight saving time'],
+  ['UTC+1', 'does not follow daylight saving time'],
+  ['New York', 'did you mean America/New_York?'],
+  ['Europe/Berln', 'did you mean Europe/Berlin?'],
+])('refuses the time zone %s', (zone, message) => {
+  expect(() => farmWith('', zone)).toThrow(message);
+});
+
+it("spells a time zone as the system's files do", () => {
+  expect(farmWith('', 'europe/london').hoursTimeZone).toBe('Europe/London');
+});
+
+function outlook(profile: string, now: string): readonly string[] {
+  const findings = outlookFindings(
+    'room',
+    farmWith(profile).nodes[0]!.profile.hours!,
+    Temporal.PlainDateTime.from(now),
+  );
+  return findings.map(({ state, message }) => `${state} ${message.replace('profile room ', '')}`);
+}
+
+it('doctor shows a week of openings, and the next holidays', () => {
+  const profile =
+    'hours: "Mon,Wed 13-17,8-12, Sat 22:00-02:00", holidays: [12-24..01-06, 2026-05-01, 29 Feb, 2027-01-13]';
+  expect(outlook(profile, '2026-12-30 10:00')).toEqual([
+    'ok opens Sat 9 Jan 2027 22:00-02:00, Mon 11 Jan 2027 08:00-12:00 and 13:00-17:00',
+    'ok has the holidays 24 Dec 2026 to 6 Jan 2027, 13 Jan 2027',
+  ]);
+  expect(outlook(profile, '2027-01-18 12:00')).toEqual([
+    'ok opens Mon 18 Jan 13:00-17:00, Wed 20 Jan 08:00-12:00 and 13:00-17:00, Sat 23 Jan 22:00-02:00',
+    'ok has the holidays 24 Dec 2027 to 6 Jan 2028, 29 Feb 2028',
+  ]);
+});
+
+it('doctor warns of a holiday of more than half a year, and of a room that never opens', () => {
+  expect(outlook('hours: Mon 8-12, holidays: 2027-07-01..2028-08-15', '2027-01-18 12:00')).toContain(
+    'warn is closed for more than half a year: 1 Jul 2027 to 15 Aug 2028',
+  );
+  expect(outlook('hours: Mon 8-12, holidays: 2 Jan to 1 Jan', '2027-01-18 12:00')).toContain(
+    'warn does not open in the next two years',
+  );
 });
