@@ -66,7 +66,11 @@ it('the export for Kea says what its configuration needs, and only then', async 
   expect(await lab.node('export', '--format', 'kea')).toMatch(
     /warning: dock: .*"ip-reservations-unique": false.*--format kea --network main\n/s,
   );
-  expect(JSON.parse(await lab.node('export', '--format', 'kea', '--network', 'annex'))).toEqual([
+  const [json = '', ...warnings] = (await lab.node('export', '--format', 'kea', '--network', 'annex')).split(
+    'warning:',
+  );
+  expect(warnings).toEqual([expect.stringContaining('kea-dhcp4 -t')]);
+  expect(JSON.parse(json)).toEqual([
     { 'hw-address': '02:00:00:00:00:05', 'ip-address': '10.1.0.5', hostname: 'ignore' },
   ]);
   await expect(lab.node('export', '--network', 'anex')).rejects.toThrow('there is no network anex');

@@ -27,6 +27,10 @@ export function dnsmasqReservations(nodes: readonly Node[]): Reservations {
     warnings: [
       ...omissionWarnings(unknown, 'dnsmasq reserves only by MAC address or client id'),
       ...placeholderWarnings(nodes),
+      repetitionWarning(
+        'dnsmasq does not start if its configuration reserves an address twice',
+        'give it these lines as a dhcp-hostsfile',
+      ),
     ],
   };
 }
@@ -44,6 +48,10 @@ export function keaReservations(nodes: readonly Node[]): Reservations {
   const warnings = [
     ...omissionWarnings(unknown, 'Kea reserves only by MAC address, client id or a circuit id alone'),
     ...placeholderWarnings(nodes),
+    repetitionWarning(
+      'Kea does not start if a subnet reserves a machine or an address twice',
+      'check the change with kea-dhcp4 -t first',
+    ),
   ];
   const repeated = nodes.filter((node) => keaIdentifiers(node).length > 1);
   if (repeated.length > 0)
@@ -68,6 +76,11 @@ function keaIdentifiers(node: Node): readonly Readonly<Record<string, string>>[]
     ...(node.clientId === undefined ? [] : [{ 'client-id': hexText(node.clientId) }]),
     ...(circuit === undefined || (remote ?? relay) !== undefined ? [] : [{ 'circuit-id': hexText(circuit) }]),
   ];
+}
+
+/** The nodes may have been imported from the very server that gets the export. */
+function repetitionWarning(message: string, advice: string): Warning {
+  return { message, hint: `${advice} (farm docs reference/commands/node#farm-node-export)` };
 }
 
 function omissionWarnings(nodes: readonly Node[], why: string): readonly Warning[] {
