@@ -6,7 +6,8 @@ import type { NewNode } from '../../config/edit/node-allocator.ts';
 import { identityText } from '../../config/farm.ts';
 import { expandNames, foldNames } from '../../config/host-range.ts';
 import { globMatches } from '../../vfs/tags/glob.ts';
-import { hostName, type Imported, type ListedNode, type RefusedMachine } from './imported.ts';
+import { hostName } from './host-names.ts';
+import type { Imported, ListedNode, RefusedMachine } from './imported.ts';
 
 type Machine = Partial<ListedNode>;
 type Matcher = (machine: Machine) => boolean;

@@ -11,9 +11,9 @@ export type Column = KnownColumn | 'unique_id' | 'state';
 /** Matched against normalized headings. */
 const headings: Readonly<Record<KnownColumn, RegExp>> = {
   name: /^(?:(?:host|computer|node)(?:name)?|(?:machine|device|client|pc|dns|osdcomputer|rechner)?name|rechner|fqdn|nom|nombre|nome)$/,
-  id: /^id$/,
+  id: /^(?:node)?id$/,
   mac: /^(?:(?:pri|primary|admin|pxe|boot|host|lan|ethernet|wired|adresse|direccion)?mac(?:s|id|add?r(?:ess(?:es?)?)?)?|(?:hw|hardware|ethernet|physical)addr(?:ess)?)$/,
-  ip: /^(?:(?:primary|admin|pxe|host|lan|static|adresse|direccion)?ip(?:v4)?(?:add?r(?:esse?)?)?|(?:fixed)?address)$/,
+  ip: /^(?:(?:primary|admin|pxe|host|lan|static|fixed|reserved|adresse|direccion)?ip(?:v4)?(?:add?r(?:esse?)?)?|(?:fixed)?address)$/,
   profile: /^profile$/,
   tags: /^tags$/,
   uuid: /^(?:smbios|system|bios)?[ug]uid$/,
@@ -31,7 +31,7 @@ export function normalizeHeading(heading: string): string {
 }
 
 /** Maps a heading such as `MAC Address`, `IP (room 1, left)` or `#node` to a known column. */
-function columnOf(heading: string): KnownColumn | undefined {
+export function columnOf(heading: string): KnownColumn | undefined {
   const word = normalizeHeading(heading);
   return knownColumns.find((column) => headings[column].test(word));
 }

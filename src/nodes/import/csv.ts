@@ -1,9 +1,11 @@
 // Reads machines from a table (RFC 4180): name, mac, ip, id, profile, tags, uuid, client_id, in any order.
 import { columnsOf, csvColumns, findHeading, type Heading, normalizeHeading } from './columns.ts';
 import { csvRows, type Row } from './csv-rows.ts';
+import { isStateHeading } from './disabled.ts';
+import { foreignKeys } from './foreign-keys.ts';
 import { columnsByValues, startsWithMac } from './headerless.ts';
 import { type Imported, invalid, MachineList } from './imported.ts';
-import { addRow } from './row.ts';
+import { addEnabledRow, addRow } from './row.ts';
 
 export const separators = [',', ';', '\t', '|'] as const;
 
@@ -18,19 +20,17 @@ export function importCsv(text: string, source: string): Imported {
 /** Reads the rows of a table, of which the first has the headings. */
 export function importTable([first, ...rows]: readonly Row[], source: string): Imported {
   const names = first?.cells.map((name) => name.trim()) ?? [];
-  const columns = columnsOf(names);
+  const foreign = foreignKeys(names, ['id']);
+  const columns = columnsOf(names.map((name) => (foreign.has(name) ? '' : name)));
   const list = new MachineList(columns.includes('unique_id') ? windowsKind(names) : undefined);
-  list.ignored.push(
-    ...names.filter((name, index) => columns[index] === undefined && name !== '').map((name) => `column ${name}`),
-  );
-  // xCAT's `mac` table starts with this heading and can disable rows.
-  const disable = names[0] === '#node' ? names.indexOf('disable') : -1;
+  const unread = names.filter((name, index) => columns[index] === undefined && name !== '' && !isStateHeading(name));
+  list.ignored.push(...unread.map((name) => `column ${foreign.get(name) ?? name}`));
+  const stateColumns = [...names.entries()].filter(([, name]) => isStateHeading(name));
   for (const row of rows.filter(hasValues)) {
     // Concatenated files repeat the header row.
     if (row.cells.every((cell, index) => cell.trim() === (names[index] ?? ''))) continue;
-    if (/^(?:1|yes)$/i.test(row.cells[disable] ?? ''))
-      list.ignored.push(`${source}:${row.line}: ${row.cells[0]}, which is disabled`);
-    else addRow(list, row, columns, source);
+    const states = stateColumns.map(([index, name]) => [name, row.cells[index] ?? ''] as const);
+    addEnabledRow(list, row, columns, states, source);
   }
   return list;
 }

@@ -1,5 +1,6 @@
-// Splits an ISC dhcpd.conf(5) into statements.
-import { invalid } from './imported.ts';
+// Splits an ISC dhcpd.conf(5) or dhcpd.leases(5) into statements, and finds their values.
+import { parseClientId } from '../../config/identifiers.ts';
+import { invalid, paddedHex } from './imported.ts';
 
 export interface Token {
   readonly text: string;
@@ -76,4 +77,34 @@ class Reader {
     if (last !== undefined)
       throw invalid(`${this.source}:${last.line}`, `a ; is missing after ${words.map(({ text }) => text).join(' ')}`);
   }
+}
+
+/** dhcpd keywords are case-insensitive. */
+export function keywordOf(token: Token | undefined): string {
+  return token === undefined || token.isString ? '' : token.text.toLowerCase();
+}
+
+/** Returns the rest of the first statement beginning with `start`. */
+export function tokensAfter(statements: Statement['inner'], ...start: readonly string[]): readonly Token[] | undefined {
+  const found = statements?.find(({ words }) => start.every((word, index) => keywordOf(words[index]) === word));
+  return found?.words.slice(start.length).filter(({ text }) => text !== ',' && text !== '=');
+}
+
+export function hardwareOf({ inner }: Statement): string | undefined {
+  return tokensAfter(inner, 'hardware', 'ethernet')?.[0]?.text;
+}
+
+/** Reads a client id: hex digits with colons, or a text. */
+export function clientIdOf(token: Token | undefined): Buffer | undefined {
+  if (token === undefined) return undefined;
+  return parseClientId(token.isString ? unescaped(token.text).toString('hex') : paddedHex(token.text));
+}
+
+/** Returns the bytes of a text with octal escapes. */
+export function unescaped(text: string): Buffer {
+  const plain = text.replace(
+    /\\([0-7]{1,3})|\\(["\\])/g,
+    (_all, octal: string, sign?: string) => sign ?? String.fromCharCode(Number.parseInt(octal, 8)),
+  );
+  return Buffer.from(plain, 'latin1');
 }

@@ -1,10 +1,18 @@
-// Imports every `host` declaration, at any depth, from an ISC dhcpd.conf(5) and its includes.
+// Imports every `host` declaration, at any depth, from an ISC dhcpd.conf(5) and its includes, and the leases of
+// dhcpd.leases(5).
 import { type Mac, parseIpv4, parseMac } from '../../base/addresses.ts';
 import { hostLabelPattern } from '../../config/farm.ts';
-import { parseClientId } from '../../config/identifiers.ts';
-import { dhcpdStatements, type Statement, type Token } from './dhcpd-syntax.ts';
 import {
-  hostName,
+  clientIdOf,
+  dhcpdStatements,
+  hardwareOf,
+  keywordOf,
+  type Statement,
+  type Token,
+  tokensAfter,
+} from './dhcpd-syntax.ts';
+import { hostName } from './host-names.ts';
+import {
   type Imported,
   type IsFarmAddress,
   importedAddress,
@@ -16,6 +24,8 @@ import {
   wrongValue,
 } from './imported.ts';
 import type { ReadIncluded } from './includes.ts';
+import { dhcpdLease, dhcpdLeasesSignature } from './servers/dhcpd-leases.ts';
+import { addLoggedLeases, type LoggedLease, refuseLongList } from './servers/leases.ts';
 
 /** A `host` or a `subclass`. */
 interface Declaration extends Statement {
@@ -30,8 +40,11 @@ export function importDhcpd(
   included: ReadIncluded,
   isFarmAddress: IsFarmAddress,
 ): Imported {
-  const list = new MachineList();
-  const hosts: Declaration[] = [];
+  const hasLeases = dhcpdLeasesSignature.test(text);
+  if (hasLeases) refuseLongList(text, source);
+  const list = new MachineList(hasLeases ? 'leases' : undefined);
+  const declared: Declaration[] = [];
+  const leases: LoggedLease[] = [];
   const subclasses: Declaration[] = [];
   const visit = (statement: Statement, file: string, mayBoot: boolean): void => {
     const { words, inner = [] } = statement;
@@ -46,36 +59,38 @@ export function importDhcpd(
       included(list, { path: words[1]?.text ?? '', place }, (body, name) => visitFile(body, name, mayBoot));
     else if (keyword === 'subclass') subclasses.push(declaration);
     else if (statement.inner !== undefined && [keyword, keywordOf(words.at(-2))].includes('host'))
-      hosts.push(declaration);
+      declared.push(declaration);
+    else if (keyword === 'lease' && words.length === 2) leases.push(dhcpdLease(statement, place));
     else for (const each of inner) visit(each, file, declaration.mayBoot);
   };
   const visitFile = (body: string, file: string, mayBoot: boolean): void => {
     for (const statement of dhcpdStatements(body, file)) visit(statement, file, mayBoot);
   };
   visitFile(text, source, true);
+  const hosts = hasLeases ? currentHosts(declared) : declared;
   const classes = classesOf(list, subclasses, hosts);
   for (const host of hosts) addHost(list, host, classes, isFarmAddress);
+  const hostMacs = new Set(hosts.map(hardwareOf).filter((mac) => mac !== undefined));
+  addLoggedLeases(
+    list,
+    leases.map((lease) => (hostMacs.has(lease.mac ?? '') ? { ...lease, ...nobody } : lease)),
+    isFarmAddress,
+  );
   return list;
 }
 
-/** dhcpd keywords are case-insensitive. */
-function keywordOf(token: Token | undefined): string {
-  return token === undefined || token.isString ? '' : token.text.toLowerCase();
-}
+/** A lease of a machine that has a `host` adds no machine, but still replaces the earlier ones of its address. */
+const nobody = { mac: undefined, clientId: undefined, isActive: false };
 
-/** Returns the rest of the first statement beginning with `start`. */
-function tokensAfter(statements: Statement['inner'], ...start: readonly string[]): readonly Token[] | undefined {
-  const found = statements?.find(({ words }) => start.every((word, index) => keywordOf(words[index]) === word));
-  return found?.words.slice(start.length).filter(({ text }) => text !== ',' && text !== '=');
+/** The lease file also records the hosts that OMAPI has added, changed and deleted. The last of each name counts. */
+function currentHosts(hosts: readonly Declaration[]): readonly Declaration[] {
+  const byName = new Map(hosts.map((host) => [host.words.at(-1)?.text, host]));
+  return [...byName.values()].filter(({ inner }) => tokensAfter(inner, 'deleted') === undefined);
 }
 
 function bootingIn(statements: readonly Statement[]): boolean | undefined {
   const verb = ['deny', 'ignore', 'allow'].find((each) => tokensAfter(statements, each, 'booting') !== undefined);
   return verb === undefined ? undefined : verb === 'allow';
-}
-
-function hardwareOf({ inner }: Statement): string | undefined {
-  return tokensAfter(inner, 'hardware', 'ethernet')?.[0]?.text;
 }
 
 /**
@@ -164,15 +179,4 @@ function beginsStatement(word: Token, index: number, words: readonly Token[]): b
   return (
     index > 0 && index < words.length - 1 && /^(?:host |fixed-address |hardware ethernet$|deny booting$)/.test(pair)
   );
-}
-
-/** Reads a client id: hex digits with colons, or a text with octal escapes. */
-function clientIdOf(token: Token | undefined): Buffer | undefined {
-  if (token === undefined) return undefined;
-  if (!token.isString) return parseClientId(paddedHex(token.text));
-  const text = token.text.replace(
-    /\\([0-7]{1,3})|\\(["\\])/g,
-    (_all, octal: string, sign?: string) => sign ?? String.fromCharCode(Number.parseInt(octal, 8)),
-  );
-  return parseClientId(Buffer.from(text, 'latin1').toString('hex'));
 }

@@ -13,5 +13,7 @@ export const importFormats = [
   'windows',
   'openwrt',
   'pfsense',
+  'mikrotik',
+  'unifi',
 ] as const;
 export type ImportFormat = (typeof importFormats)[number];

@@ -5,6 +5,7 @@ import { shortMacWarnings } from '../../config/assumptions.ts';
 import type { NewNode } from '../../config/edit/node-allocator.ts';
 import type { Refusal } from '../../config/edit/refusal.ts';
 import { hostLabelPattern, identityFromMacs } from '../../config/farm.ts';
+import { hostName, splitDomain } from './host-names.ts';
 
 export interface Imported {
   readonly nodes: readonly NewNode[];
@@ -42,6 +43,7 @@ export class MachineList implements Imported {
   readonly notes: string[] = [];
   readonly refused: RefusedMachine[] = [];
   kind: Imported['kind'];
+  private readonly domains = new Set<string>();
 
   constructor(kind?: Imported['kind']) {
     this.kind = kind;
@@ -66,12 +68,19 @@ export class MachineList implements Imported {
     else if (machine !== undefined) this.take(place, name, machine);
   }
 
-  /** Derives a host name, reporting changes beyond domain and underscores. */
+  /** Derives a host name, reporting each domain once, and all other changes but those of underscores. */
   hostName(place: string, text: string | undefined): string | undefined {
     if (text === undefined) return undefined;
     const host = hostName(text);
-    if (parseIpv4(text) === undefined && hostLabelPattern.test(host)) return host;
-    const made = (parseIpv4(text) === undefined ? host : text)
+    const { name, domain } = splitDomain(text);
+    if (domain !== undefined && !this.domains.has(domain.toLowerCase())) {
+      this.domains.add(domain.toLowerCase());
+      this.notes.push(
+        `${place}: the name ${text} is read without the domain ${domain}, and so are others that have it`,
+      );
+    }
+    if (!name.includes('.') && hostLabelPattern.test(host)) return host;
+    const made = host
       .normalize('NFD')
       .replace(/\p{M}/gu, '') // NFD separates the accents
       .replaceAll('ß', 'ss')
@@ -161,11 +170,6 @@ export function invalid(place: string, why: string): FarmError {
 /** Creates an error for a whole list. `message` starts with the location. */
 export function notImported(message: string): FarmError {
   return new FarmError('import.invalid', message, 'correct it there, or name another --format; nothing was imported');
-}
-
-/** Converts `N1_a.lab.example` to `N1-a`. */
-export function hostName(text: string): string {
-  return (text.split('.')[0] ?? '').replaceAll('_', '-');
 }
 
 /** Converts strings to tags of at most 63 characters, dropping those without letters or digits. */

@@ -1,6 +1,6 @@
 // Resolves includes in dhcpd, dnsmasq and Kea configurations.
 
-import { readdirSync, realpathSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { errorMessage, systemCode } from '../../base/errors.ts';
 import { withPlainSpaces } from '../../base/files/plain-spacing.ts';
@@ -18,6 +18,8 @@ export interface Include {
   readonly takes?: (name: string) => boolean;
   /** Skip files already read, as dnsmasq does. */
   readonly once?: boolean;
+  /** True for a file that the list does not name, and that need not exist. */
+  readonly isOptional?: boolean;
 }
 
 /** Calls `read` for each included file. Unreadable files are only noted: they may hold just keys or options. */
@@ -27,8 +29,8 @@ export type ReadIncluded = (list: MachineList, include: Include, read: (text: st
 const maxFiles = 100_000;
 
 /** Skips includes, since a list on stdin may come from another machine. */
-export const noIncludes: ReadIncluded = (list, { path, place }) => {
-  list.ignored.push(`${place}: the included ${path}; import that too`);
+export const noIncludes: ReadIncluded = (list, { path, place, isOptional }) => {
+  if (!isOptional) list.ignored.push(`${place}: the included ${path}; import that too`);
 };
 
 /** Returns the reader for the includes of the list in `file`, which are decoded like it. */
@@ -36,7 +38,8 @@ export function includesOf(file: string, decoding: Decoding): ReadIncluded {
   const open = new Set([resolve(file)]);
   const seen = new Set(open);
   let count = 0;
-  return (list, { path, place, takes = () => true, once = false }, read) => {
+  return (list, { path, place, takes = () => true, once = false, isOptional = false }, read) => {
+    if (isOptional && !existsSync(resolve(dirname(file), path))) return;
     const attempt = (name: string, step: () => void): void => {
       try {
         step();

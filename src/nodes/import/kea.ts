@@ -1,11 +1,12 @@
 // Reads machines from the host reservations of Kea's DHCPv4 server: global ones, and those of subnets and shared
-// networks.
+// networks. Its API may also answer with leases.
 
 import type { NewNode } from '../../config/edit/node-allocator.ts';
 import { identityFromMacs, macsOf } from '../../config/farm.ts';
 import { parseClientId, parseRelayId } from '../../config/identifiers.ts';
 import {
   type Imported,
+  type IsFarmAddress,
   importedAddress,
   importedMac,
   MachineList,
@@ -15,24 +16,31 @@ import {
 } from './imported.ts';
 import type { ReadIncluded } from './includes.ts';
 import { type KeaValue, keaValues } from './kea-syntax.ts';
+import { answeredLease, importKeaLeases, keaLeasesSignature } from './servers/kea-leases.ts';
+import { addLoggedLeases, type LoggedLease } from './servers/leases.ts';
 
 const identifiers = ['hw-address', 'client-id', 'circuit-id'];
 const foreignIdentifiers = ['duid', 'flex-id'];
 const handledKeys = new Set([...identifiers, 'hostname', 'ip-address', 'client-classes', 'comment', 'user-context']);
 
-export function importKea(text: string, source: string, included: ReadIncluded): Imported {
+export function importKea(text: string, source: string, included: ReadIncluded, fits: IsFarmAddress): Imported {
+  if (keaLeasesSignature.test(text)) return importKeaLeases(text, source, included, fits);
   const list = new MachineList();
+  const leases: LoggedLease[] = [];
   const visit = (value: KeaValue): void => {
     const { key, place, inner } = value;
     if (key === 'Dhcp6') list.ignored.push(`${place}: Dhcp6, because nodes boot by IPv4`);
     else if (key?.startsWith('hosts-database') === true)
       list.ignored.push(`${place}: reservations in a database; import the answer of reservation-get-all`);
+    else if (inner.some((each) => each.key === 'valid-lft'))
+      leases.push(answeredLease(place, (wanted) => inner.find((each) => each.key === wanted)?.text || undefined));
     else if (inner.some((each) => [...identifiers, ...foreignIdentifiers].includes(each.key ?? '')))
       addReservation(list, value);
     else if (key !== 'user-context' && key !== 'hooks-libraries') inner.forEach(visit);
   };
   keaValues(text, source, list, included).forEach(visit);
-  return { ...list, nodes: joinedReservations(list.nodes) };
+  addLoggedLeases(list, leases, fits);
+  return { ...list, kind: leases.length > 0 ? 'leases' : undefined, nodes: joinedReservations(list.nodes) };
 }
 
 /** A reservation has one identifier, so a machine with several has several reservations of one name and address. */

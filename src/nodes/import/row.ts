@@ -3,7 +3,22 @@ import { type Mac, parseMac } from '../../base/addresses.ts';
 import { isFactoryUuid, parseClientId, parseUuid } from '../../config/identifiers.ts';
 import type { Column } from './columns.ts';
 import type { Row } from './csv-rows.ts';
+import { type Field, leaveOutDisabled } from './disabled.ts';
 import { importedAddress, importedMac, type MachineList, splitMacCell, tagNames, wrongValue } from './imported.ts';
+
+/** Adds the machine of a row, unless one of its `states` says that it is switched off. */
+export function addEnabledRow(
+  list: MachineList,
+  row: Row,
+  columns: readonly (Column | undefined)[],
+  states: readonly Field[],
+  source: string,
+): void {
+  const cell = cellsOf(row, columns);
+  const machine = cell('name') ?? cell('mac') ?? 'a machine';
+  const bare = states.map(([heading, value]): Field => [heading, bareText(value)]);
+  if (!leaveOutDisabled(list, bare, `${source}:${row.line}`, machine)) addRow(list, row, columns, source);
+}
 
 /** Adds the machine of a row. Columns that are undefined are left out. */
 export function addRow(list: MachineList, row: Row, columns: readonly (Column | undefined)[], source: string): void {

@@ -1,4 +1,4 @@
-// Imports the lists of Windows, OpenWrt, pfSense and OPNsense, and dnsmasq's leases, and chooses machines from them.
+// Imports the lists of routers and Windows servers, and the leases of DHCP servers, and chooses machines from them.
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { failureText } from '../../../src/cli/failure-text.ts';
@@ -39,6 +39,24 @@ describe.each<[file: string, format: string, nodes: readonly string[], printed: 
     [ada, 'n2 02 10.0.0.2', 'n3 03 10.0.0.3', 'n4 04 10.0.0.4', 'fabric client id 20:00:00:05 10.0.0.5'],
     ['list:2: 10.0.0.101, a further lease of ada', 'list:8: the IPv6 lease of ada', 'shares the name Debian'],
   ],
+  ['kea-leases4.csv', 'kea', [ada, bob], ['list:9: cy (02:00:00:00:00:03), whose lease has ended', 'list:5: old (']],
+  [
+    'dhcpd.leases',
+    'dhcpd',
+    ['bob 02 10.0.0.2', ada],
+    ['cy (02:00:00:00:00:03), whose lease has ended', '10.0.0.101, a further'],
+  ],
+  [
+    'mikrotik-export.rsc',
+    'mikrotik',
+    [ada, bob, 'Buro-1 03 10.0.9.1'],
+    ['list:15: old, which is disabled', 'tv, which is disabled (block-access: yes)'],
+  ],
+  ['mikrotik-detail.txt', 'mikrotik', [ada, bob], ['list:10: old, which is disabled']],
+  ['mikrotik-table.txt', 'mikrotik', [ada, bob, 'n3 03 10.0.0.3'], ['does not show whole', 'old, which is disabled']],
+  ['mikrotik-rest.json', 'mikrotik', [ada, bob], ['tv, which is disabled']],
+  ['unifi-users.json', 'unifi', [ada, bob], ['phone, which is on Wi-Fi', 'tv, which is disabled']],
+  ['unifi-clients.json', 'unifi', [ada, bob], ['28 clients on other pages']],
 ])('%s', (file, format, nodes, printed) => {
   it('is recognized, and what is left out is named', async () => {
     const output = await lab.take(sample(file));

@@ -28,6 +28,7 @@ const nodes = `nodes:
 `;
 const exported = join(folder, 'exported');
 const leases = join(folder, 'leases');
+const keaLeases = join(folder, 'kea-leases4.csv');
 let server: ChildProcess | undefined;
 
 function farm(...words: readonly string[]): string {
@@ -40,7 +41,12 @@ function exportNodes(format: string): void {
 }
 
 async function start(program: string, args: readonly string[], ready: string): Promise<void> {
-  const env = { PATH: process.env['PATH'], KEA_PIDFILE_DIR: folder, KEA_LOCKFILE_DIR: folder };
+  const env = {
+    PATH: process.env['PATH'],
+    KEA_PIDFILE_DIR: folder,
+    KEA_LOCKFILE_DIR: folder,
+    KEA_DHCP_DATA_DIR: folder,
+  };
   server = spawn('ip', ['netns', 'exec', space.server, program, ...args], { env, stdio: ['ignore', 'pipe', 'pipe'] });
   let log = '';
   for (const stream of [server.stdout, server.stderr])
@@ -89,7 +95,11 @@ afterAll(() => {
 testRequiring(['dnsmasq', 'udhcpc'], 'dnsmasq serves the exported nodes, and its leases can be imported', async () => {
   exportNodes('dnsmasq');
   const options = ['--no-daemon', '--port=0', '--interface=sa', '--dhcp-range=10.77.1.0,static'];
-  await start('dnsmasq', [...options, `--conf-file=${exported}`, `--dhcp-leasefile=${leases}`], 'static leases only');
+  // By the manual's steps, an address that the router has reserved already does not keep it from starting.
+  const hosts = join(folder, 'farm.hosts');
+  writeFileSync(hosts, execFileSync('cut', ['-d=', '-f2-', exported]));
+  options.push('--conf-file=/dev/null', '--dhcp-host=52:54:00:77:00:01,ada,10.77.1.11');
+  await start('dnsmasq', [...options, `--dhcp-hostsfile=${hosts}`, `--dhcp-leasefile=${leases}`], 'static leases only');
   await expectReservations();
   expect(await leaseOf('02')).toBe('dock 10.77.1.12');
   await vi.waitFor(() => expect(readFileSync(leases, 'utf8')).toContain('52:54:00:77:00:02'), 20_000);
@@ -119,14 +129,14 @@ testRequiring(['ip'], "an import leaves out the server's default gateway in the 
   expect(importInto(proxy.replace('sa,', 'other,'))).toMatch(/^router +id 1 +10\.77\.1\.254/m);
 });
 
-testRequiring(['kea-dhcp4', 'udhcpc'], 'Kea serves the exported nodes', async () => {
+testRequiring(['kea-dhcp4', 'udhcpc'], 'Kea serves the exported nodes, and its leases can be imported', async () => {
   exportNodes('kea');
   const config = join(folder, 'kea-dhcp4.conf');
   writeFileSync(
     config,
     `{ "Dhcp4": {
       "interfaces-config": { "interfaces": ["sa"] },
-      "lease-database": { "type": "memfile", "persist": false },
+      "lease-database": { "type": "memfile", "name": "${keaLeases}" },
       "ip-reservations-unique": false,
       "match-client-id": false,
       "subnet4": [{ "id": 1, "subnet": "10.77.1.0/24", "reservations": <?include "${exported}"?> }],
@@ -135,8 +145,11 @@ testRequiring(['kea-dhcp4', 'udhcpc'], 'Kea serves the exported nodes', async ()
   );
   await start('kea-dhcp4', ['-c', config], 'DHCP4_STARTED');
   await expectReservations();
-  // Kea keeps an address for the NIC that has its lease, and this Kea forgets its leases when it stops.
   await stop();
+  writeFileSync(join(folder, 'farm.yaml'), networks);
+  expect(farm('node', 'import', keaLeases)).toMatch(/^ada +id \d +10\.77\.1\.11 +52:54:00:77:00:01$/m);
+  // Kea keeps an address for the NIC that has its lease.
+  rmSync(keaLeases);
   await start('kea-dhcp4', ['-c', config], 'DHCP4_STARTED');
   expect(await leaseOf('02')).toBe('dock 10.77.1.12');
 });

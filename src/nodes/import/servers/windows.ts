@@ -76,10 +76,12 @@ function importAligned(text: string, source: string): Imported {
   const nameColumn = columnsOf(rows[0]?.cells ?? []).indexOf('name');
   const shortened: string[] = [];
   for (const { line, cells } of rows) {
+    const name = cells[nameColumn] ?? '';
+    if (!/(?:\.{3}|…)$/.test(name)) continue;
     // A name is still usable if only its domain is cut off.
-    if (!/^[^.]*(?:\.{3}|…)$/.test(cells[nameColumn] ?? '')) continue;
-    shortened.push(`${source}:${line}: the shortened name ${cells[nameColumn]}; Export-Csv saves whole names`);
-    cells[nameColumn] = '';
+    const [, whole = ''] = /^(.+?)\.(?:[a-z][a-z-]*[.…]|…$)/i.exec(name.replace(/\.{3}$/, '…')) ?? [];
+    if (whole === '') shortened.push(`${source}:${line}: the shortened name ${name}; Export-Csv saves whole names`);
+    cells[nameColumn] = whole;
   }
   const table = importTable(rows, source);
   return { ...table, ignored: [...table.ignored, ...shortened] };
