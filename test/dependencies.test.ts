@@ -21,6 +21,7 @@ test('the runtime dependencies are exactly these, with pinned versions', () => {
     'csv-stringify',
     'diff',
     'handlebars',
+    'ical.js',
     'koffi',
     'lru-cache',
     'marked',

@@ -3,6 +3,7 @@
 import type { Finding } from '../../doctor/finding.ts';
 import { problemFinding } from '../../doctor/nodes/problems.ts';
 import type { DoctorCheck } from '../../feature.ts';
+import { CalendarFiles, calendarProblems } from './calendar-files.ts';
 import { comingHolidays, listHolidays, nextOpenings } from './outlook.ts';
 import { hoursCheck } from './problems.ts';
 import { hasHours, roomHours, roomTimes } from './room-times.ts';
@@ -13,7 +14,9 @@ import { SystemZones } from './time-zone.ts';
 export const doctor: DoctorCheck = async ({ farm, status: { problems = [], hours } }) => {
   if (!hasHours(farm)) return [];
   const now = Date.now();
-  const rooms = roomHours(farm);
+  const files = new CalendarFiles(async (request) => (await import('./calendar.ts')).readCalendar(request));
+  const calendars = await files.at(farm, now);
+  const rooms = roomHours(farm, calendars);
   const { day, time, zone, profiles } =
     hours ?? roomTimes(rooms, await new SystemZones().at(farm.hoursTimeZone, now), now);
   const states = profiles.map(({ name, opening }) => `${name} is ${opening === undefined ? 'closed' : 'open'}`);
@@ -21,6 +24,7 @@ export const doctor: DoctorCheck = async ({ farm, status: { problems = [], hours
   return [
     { check: hoursCheck, state: 'ok', message },
     ...[...rooms].flatMap(([name, room]) => outlookFindings(name, room, Temporal.PlainDateTime.from(time))),
+    ...calendarProblems(calendars).map(problemFinding),
     ...problems.filter(({ check }) => check === hoursCheck).map(problemFinding),
   ];
 };

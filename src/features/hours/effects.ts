@@ -1,15 +1,18 @@
 // All that the opening hours do to the disk and to nodes, so that the timekeeper can also drive a simulated farm.
 import type { Node } from '../../config/farm.ts';
+import { runInWorker } from '../../host/workers/run-in-worker.ts';
 import { observeNode } from '../../nodes/jobs/observed-node.ts';
 import { powerIfIdle } from '../../nodes/jobs/power-if-idle.ts';
 import type { NodeStatus } from '../../nodes/machines/status-response.ts';
 import type { LiveFarm } from '../../overlays/live.ts';
 import { type PowerResult, runPowerCommand } from '../../power/power.ts';
+import { CalendarFiles } from './calendar-files.ts';
 import { type Openings, readOpenings, storeOpenings } from './stored-openings.ts';
 import { SystemZones } from './time-zone.ts';
 
 export interface HoursEffects {
   readonly zones: Pick<SystemZones, 'at'>;
+  readonly calendars: Pick<CalendarFiles, 'at'>;
   read(): Openings;
   write(openings: Openings): void;
   wake(nodes: ReadonlyMap<Node, NodeStatus>, signal: AbortSignal): Promise<readonly PowerResult[]>;
@@ -22,6 +25,7 @@ export function effectsOn(live: LiveFarm): HoursEffects {
   const access = () => ({ key: live.key, trust: live.published.farm.trust });
   return {
     zones: new SystemZones(),
+    calendars: new CalendarFiles((request) => runInWorker('readCalendar', request)),
     read: () => readOpenings(directory),
     write: (openings) => storeOpenings(directory, openings),
     wake: (nodes, signal) =>

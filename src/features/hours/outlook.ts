@@ -40,7 +40,9 @@ function inYear({ first, last }: Holiday, year: number): Holiday {
 }
 
 export function listHolidays(holidays: readonly Holiday[]): string {
-  const texts = [...new Set(holidays.map(formatHoliday))];
+  const texts = [
+    ...new Set(holidays.map((holiday) => formatHoliday(holiday) + (holiday.name ? ` (${holiday.name})` : ''))),
+  ];
   const more = texts.length > maxListed ? `, and ${texts.length - maxListed} more` : '';
   return texts.slice(0, maxListed).join(', ') + more;
 }

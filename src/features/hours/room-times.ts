@@ -1,5 +1,6 @@
 // Tells what time it is in the rooms, and which of them are open. Pure.
 import type { Farm } from '../../config/farm.ts';
+import type { Calendars } from './calendar-files.ts';
 import { openingSoonMs } from './rules.ts';
 import { dayNames, formatWallTime, type Hours, openingAt, wallTime } from './schedule.ts';
 import type { Zone } from './time-zone.ts';
@@ -29,9 +30,17 @@ export function hasHours({ nodes }: Pick<Farm, 'nodes'>): boolean {
   return nodes.some(({ profile }) => profile.hours !== undefined);
 }
 
-/** Returns the hours of each profile that has nodes. */
-export function roomHours({ nodes }: Pick<Farm, 'nodes'>): ReadonlyMap<string, Hours> {
-  return new Map(nodes.flatMap(({ profile }) => (profile.hours ? [[profile.name, profile.hours]] : [])));
+/** Returns the hours of each profile that has nodes, with the holidays of its calendars. */
+export function roomHours({ nodes }: Pick<Farm, 'nodes'>, files: Calendars): ReadonlyMap<string, Hours> {
+  const written = new Map(nodes.flatMap(({ profile }) => (profile.hours ? [[profile.name, profile.hours]] : [])));
+  return new Map(
+    written
+      .entries()
+      .map(([name, { ranges, holidays, calendars }]) => [
+        name,
+        { ranges, holidays: [...holidays, ...calendars.flatMap((file) => files.get(file)?.holidays ?? [])] },
+      ]),
+  );
 }
 
 export function roomTimes(

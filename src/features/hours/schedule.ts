@@ -35,6 +35,8 @@ export interface WeeklyRange {
 export interface Holiday {
   readonly first: string;
   readonly last: string;
+  /** The title of a calendar's event. */
+  readonly name?: string;
 }
 
 export interface Hours {

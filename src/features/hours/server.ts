@@ -1,5 +1,6 @@
 // Keeps the opening hours while `farm serve` runs.
 import type { FeatureServer } from '../../server/feature-server.ts';
+import { calendarProblems } from './calendar-files.ts';
 import { effectsOn } from './effects.ts';
 import { hoursProblems } from './problems.ts';
 import { Timekeeper } from './timekeeper.ts';
@@ -23,15 +24,16 @@ export const server: FeatureServer = {
         };
       },
       describe(status) {
-        const { times, isOpen, troubles } = timekeeper;
+        const { times, isOpen, troubles, calendars } = timekeeper;
         if (times === undefined) return status;
+        const problems = [...hoursProblems(troubles), ...calendarProblems(calendars)];
         return {
           ...status,
           hours: times,
           nodes: status.nodes.map((node) =>
             isOpen.has(node.name) ? { ...node, keptOn: isOpen.get(node.name) } : node,
           ),
-          ...(troubles.size > 0 && { problems: [...(status.problems ?? []), ...hoursProblems(troubles)] }),
+          ...(problems.length > 0 && { problems: [...(status.problems ?? []), ...problems] }),
         };
       },
     };

@@ -52,7 +52,10 @@ const holidaysSchema = textOrList(expectedHolidays).transform(
 function allHolidays(nearestFirst: readonly (WrittenHolidays | 'off' | undefined)[]): WrittenHolidays {
   const end = nearestFirst.includes('off') ? nearestFirst.indexOf('off') : undefined;
   const lists = nearestFirst.slice(0, end).filter((list) => typeof list === 'object');
-  return { holidays: lists.flatMap(({ holidays }) => holidays) };
+  return {
+    holidays: lists.flatMap(({ holidays }) => holidays),
+    calendars: lists.flatMap(({ calendars }) => calendars),
+  };
 }
 
 /** A number alone would be seconds, as elsewhere in farm.yaml, but whoever writes `15` here means minutes. */

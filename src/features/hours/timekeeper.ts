@@ -8,6 +8,7 @@ import { foldNames } from '../../config/host-range.ts';
 import { followRenames, type Identities, identitiesOf } from '../../nodes/machines/renames.ts';
 import type { NodeStatus } from '../../nodes/machines/status-response.ts';
 import type { ServerContext } from '../../server/feature-server.ts';
+import type { Calendars } from './calendar-files.ts';
 import type { HoursEffects } from './effects.ts';
 import type { Trouble } from './problems.ts';
 import { hasHours, type RoomTimes, roomHours, roomTimes } from './room-times.ts';
@@ -26,6 +27,7 @@ export class Timekeeper {
   times: RoomTimes | undefined;
   isOpen: ReadonlyMap<string, boolean> = new Map();
   troubles: ReadonlyMap<string, Trouble> = new Map();
+  calendars: Calendars = new Map();
   private readonly context: ServerContext;
   private readonly effects: HoursEffects;
   private memories = new Map<string, NodeMemory>();
@@ -73,7 +75,8 @@ export class Timekeeper {
     const { farm } = live.published;
     const instant = clock.now();
     const zone = hasHours(farm) ? await this.effects.zones.at(farm.hoursTimeZone, instant) : undefined;
-    this.times = zone && roomTimes(roomHours(farm), zone, instant);
+    this.calendars = await this.effects.calendars.at(farm, instant);
+    this.times = zone && roomTimes(roomHours(farm, this.calendars), zone, instant);
     const subjects = this.times === undefined ? [] : this.subjects(farm.nodes, this.times);
     if (subjects.length > 0) this.followNames(farm.nodes);
     this.context.checkPower(subjects.map(({ node }) => node));

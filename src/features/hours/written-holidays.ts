@@ -4,11 +4,16 @@ import { daysOf, formatHoliday, type Holiday, isYearly, maxUsualHolidayDays, mon
 import { indexOfName, plainSpelling, Unreadable } from './written.ts';
 
 export const expectedHolidays =
-  'expected a day such as 2027-05-06, `25 Dec` for every year, or a range such as 2027-07-01..2027-08-15';
+  'expected a day such as 2027-05-06, `25 Dec` for every year, a range such as 2027-07-01..2027-08-15, or a file such as holidays.ics';
 
 export interface WrittenHolidays {
   readonly holidays: readonly Holiday[];
+  /** The paths of iCalendar files, relative to the farm's directory. */
+  readonly calendars: readonly string[];
 }
+
+/** The most calendars in one list. */
+const maxCalendars = 10;
 
 /** A leap year has every day that recurs. */
 const leapYear = '2000';
@@ -25,11 +30,21 @@ const dayPattern = new RegExp(`^(?:${spellings})$`, 'u');
 const anyDay = spellings.replace(/\?<\w+>/g, '?:');
 const rangePattern = new RegExp(String.raw`^(${anyDay})(?: ?(?:\.{2,3}|-|/) ?(${anyDay}))?$`, 'u');
 
-/** Reads days and ranges, with commas or line breaks between them. Throws `Unreadable`. */
+/** Reads days, ranges and the names of calendars, with commas or line breaks between them. Throws `Unreadable`. */
 export function parseHolidays(written: string): WrittenHolidays {
   // The comma of `May 6, 2027` separates nothing.
   const entries = written.split(/[;\n]|,(?! ?\d{4}(?![-/.]\d))/).map((entry) => entry.trim());
-  const dates = entries.filter((entry) => entry !== '').map((entry) => ({ entry, holiday: parseHoliday(entry) }));
+  const address = entries.find((entry) => entry.includes('://'));
+  if (address !== undefined)
+    throw unreadable(
+      address,
+      "farm downloads no calendar; save it in the farm's directory as holidays.ics, and name that",
+    );
+  const calendars = entries.filter((entry) => /\.(?:ics|ical)$/i.test(entry));
+  if (calendars.length > maxCalendars) throw new Unreadable(`expected at most ${maxCalendars} calendars`);
+  const dates = entries
+    .filter((entry) => entry !== '' && !calendars.includes(entry))
+    .map((entry) => ({ entry, holiday: parseHoliday(entry) }));
   const inNumbers = dates.filter(({ entry, holiday }) => isYearly(holiday.first) && !hasMonthName(entry));
   const showsOrder = inNumbers.some(({ holiday }) => withDayFirst(holiday) === undefined);
   for (const { entry, holiday } of inNumbers) {
@@ -39,7 +54,7 @@ export function parseHolidays(written: string): WrittenHolidays {
     const choices = `\`${formatHoliday(holiday)}\` or \`${formatHoliday(other)}\``;
     throw unreadable(entry, `the day could be taken for the month; write ${choices}`);
   }
-  return { holidays: dates.map(({ holiday }) => holiday) };
+  return { holidays: dates.map(({ holiday }) => holiday), calendars };
 }
 
 function unreadable(entry: string, why: string): Unreadable {

@@ -90,6 +90,7 @@ it('takes a night that ends at 05:00, `off_after` with its unit, and an empty li
   expect(farmWith('hours: Mon 7:30-05:00, off_after: 15s, holidays: []').nodes[0]?.profile.hours).toEqual({
     ranges: [{ day: 1, from: 450, to: 1740 }],
     holidays: [],
+    calendars: [],
     offAfterMs: 15_000,
   });
 });
@@ -183,6 +184,7 @@ it.each([
   ['holidays: [5/4]', 'the order of day and month'],
   ['holidays: [05-04-2027..02-05-2027]', 'the order of day and month'],
   ['holidays: [24. Dez]', 'Dez is not a month'],
+  ['holidays: "webcal://example.org/a.ics"', 'farm downloads no calendar'],
   ['holidays: [Easter]', 'expected a day'],
   ['off_after: soon', 'such as 15m'],
 ])('refuses %s', (profile, message) => {

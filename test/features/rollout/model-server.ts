@@ -94,6 +94,7 @@ export class ModelServer {
     });
     this.timekeeper = new Timekeeper(context, {
       zones: { at: async () => ({ name: 'UTC', timeZone: '+00:00' }) },
+      calendars: { at: async () => new Map() },
       read: () => disk.openings,
       write(openings) {
         disk.openings = openings;

@@ -34,10 +34,11 @@ const zone = `Etc/GMT${offset > 0 ? '-' : '+'}${Math.abs(offset)}`;
 const open = 'Mon-Sun 06:00-18:00';
 const closed = 'Mon-Sun 20:00-22:00';
 
-function setHours(hours: string): void {
+function setHours(hours: string, holidays = 'off'): void {
   const path = join(room.directory, 'farm.yaml');
   const config = parseDocument(readFileSync(path, 'utf8'));
   config.set('hours_time_zone', zone);
+  config.set('holidays', holidays);
   config.setIn(['profiles', 'default', 'hours'], hours);
   config.setIn(['profiles', 'default', 'off_after'], '1s');
   writeFileSync(`${path}.next`, String(config));
@@ -182,4 +183,14 @@ it('a server whose record is damaged names the file, and goes on', async () => {
   const { reason } = await room.server.heard('hours.failed');
   expect(reason).toContain('state/hours.json is damaged');
   await room.server.heard('hours.waking');
+});
+
+it('the server names a missing calendar, and closes the room when that arrives', async () => {
+  setHours(open, 'term.ics');
+  await expect.poll(() => farm('status')).toContain('term.ics cannot be read');
+  const today = Temporal.Now.plainDateISO(zone).toString().replaceAll('-', '');
+  const event = `BEGIN:VEVENT\nSUMMARY:Snow\nDTSTART;VALUE=DATE:${today}\nEND:VEVENT`;
+  writeFileSync(join(room.directory, 'term.ics'), `BEGIN:VCALENDAR\n${event}\nEND:VCALENDAR\n`);
+  await expect.poll(async () => (await statusOf('n4'))?.keptOn).toBe(false);
+  expect(await farm('doctor')).toMatch(/profile default has the holidays \d+ \w+ \d+ \(Snow\)/);
 });
