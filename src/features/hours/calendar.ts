@@ -57,9 +57,8 @@ function calendarText(path: string): string {
   if (file.size > maxBytes) throw new Error(`it is larger than ${maxBytes / 2 ** 20} MB`);
   const bytes = readFileSync(path);
   // Dates are ASCII, so another encoding, or a line that is folded within a character, spoils only a name.
-  const text = withPlainLineEnds(unicodeText(bytes) ?? bytes.toString())
-    .replace(/\n\s*\n/g, '\n')
-    .trim();
+  const lines = withPlainLineEnds(unicodeText(bytes) ?? bytes.toString()).split('\n');
+  const text = lines.flatMap((line) => line.trimEnd() || []).join('\n');
   if (!/^BEGIN:VCALENDAR/i.test(text))
     throw new Error('it is not an iCalendar file, which begins with BEGIN:VCALENDAR');
   return text;

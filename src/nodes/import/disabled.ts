@@ -23,7 +23,7 @@ export function isStateHeading(heading: string): boolean {
 /** Returns undefined if the value is neither yes nor no. */
 function disables([heading, value]: Field): boolean | undefined {
   const word = normalizeHeading(heading);
-  if (/^[-–—]*$/.test(value) || !isStateHeading(heading)) return false;
+  if (/^(?:[-–—]*|n\/a)$/i.test(value) || !isStateHeading(heading)) return false;
   if (statusHeading.test(word)) return disabledStatus.test(value);
   if (yes.test(value) || no.test(value)) return yes.test(value) === disablingHeading.test(word);
   if (/^(?:enabled|active)$/i.test(value)) return false;

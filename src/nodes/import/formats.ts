@@ -9,6 +9,7 @@ import type { ImportFormat } from './format-names.ts';
 import { type Imported, type IsFarmAddress, invalid } from './imported.ts';
 import { noIncludes, type ReadIncluded } from './includes.ts';
 import { importKea } from './kea.ts';
+import { withoutCommentLines } from './records.ts';
 import { dhcpdLeasesSignature } from './servers/dhcpd-leases.ts';
 import { importLeases, isLeaseFile } from './servers/dnsmasq-leases.ts';
 import { keaLeasesSignature } from './servers/kea-leases.ts';
@@ -24,7 +25,7 @@ import { importYaml } from './yaml.ts';
 const readers = {
   csv: importCsv,
   yaml: importYaml,
-  json: (text: string, source: string) => importYaml(text.replace(/^[ \t]*\/\/.*/gm, ''), source),
+  json: (text: string, source: string) => importYaml(withoutCommentLines(text), source),
   dhcpd: importDhcpd,
   dnsmasq: (text: string, source: string, included: ReadIncluded, fits: IsFarmAddress) =>
     isLeaseFile(text) ? importLeases(text, source, fits) : importDnsmasq(text, source, included),

@@ -7,6 +7,7 @@ import { startsWithMac } from './headerless.ts';
 import { type Imported, invalid, MachineList } from './imported.ts';
 import { printable } from './list-text.ts';
 import { addEnabledRow } from './row.ts';
+import { parsePlainYaml } from './yaml-fields.ts';
 
 /** Keys under which inventories list a machine's NICs. */
 const nicKeys = new Set(['ports', 'interfaces', 'nics']);
@@ -35,8 +36,19 @@ export function importRecords(text: string, source: string): Imported | undefine
   return list;
 }
 
+export function withoutCommentLines(json: string): string {
+  return json.replace(/^[ \t]*\/\/.*/gm, '');
+}
+
+/** Returns the records in an API's answer. Throws `import.invalid` if that is not JSON. */
+export function jsonRecords(json: string, source: string): readonly ListedRecord[] {
+  const text = withoutCommentLines(json);
+  parsePlainYaml(text, source);
+  return recordsOf(text, source) ?? [];
+}
+
 /** Returns the records of a text that is valid YAML or JSON, or undefined if it has no list of machines. */
-export function recordsOf(text: string, source: string): readonly ListedRecord[] | undefined {
+function recordsOf(text: string, source: string): readonly ListedRecord[] | undefined {
   const lines = new LineCounter();
   const { contents } = parseDocument(text, { lineCounter: lines, uniqueKeys: false });
   const top = isMap(contents) && contents.has('nodes') ? contents.get('nodes') : contents;

@@ -109,3 +109,8 @@ it.each([
 it.each([keaHeading, 'lease 10.0.0.1 {\n', '/ip dhcp-server lease\n'])('refuses 17 MB after %j', async (start) => {
   await expect(lab.take(start + 'x'.repeat(17 * 2 ** 20))).rejects.toThrow('list is larger than 16 MB');
 });
+
+it("recognizes Kea's leases after a spreadsheet has rearranged them", async () => {
+  await lab.take(`Hostname;Valid Lifetime;Hwaddr;Address\nada;3600;${mac(1)};10.0.0.1\nold;0;${mac(2)};10.0.0.2`);
+  expect(lab.nodes()).toEqual(['ada 01 10.0.0.1']);
+});

@@ -39,7 +39,7 @@ it('reads a calendar as editors save it, and two in one file', () => {
   const text = calendarOf(easter.replace('Easter', 'Frühling'));
   for (const content of [
     `\ufeff${text}`,
-    text.replaceAll('\r\n', '\r\r\n\n'),
+    text.replaceAll('\r\n', ' \r\r\n\n'),
     Buffer.from(text, 'latin1'),
     Buffer.from(`\ufeff${text}`, 'utf16le'),
     calendarOf() + text,

@@ -1,13 +1,14 @@
 // Reads machines from the leases of Kea's DHCPv4 server: its lease file, as csv_lease_file4.cc writes it, and the answer
 // of lease4-get-all.
 import { parseClientId } from '../../../config/identifiers.ts';
-import { hasValues, linesOf, rowsFrom } from '../csv.ts';
+import { findHeading, normalizeHeading } from '../columns.ts';
+import { hasValues, linesOf, rowsFrom, separators } from '../csv.ts';
 import { type Imported, type IsFarmAddress, invalid, MachineList } from '../imported.ts';
 import type { ReadIncluded } from '../includes.ts';
 import { addLoggedLeases, type LoggedLease, refuseLongList } from './leases.ts';
 
-/** The heading of a lease file, which a spreadsheet may have saved again. The separator is in the group. */
-export const keaLeasesSignature = /^[" ]*address[" ]*([,;\t|])[" ]*(?:hwaddr|duid)\b.{0,40}\bvalid_lifetime\b/im;
+/** The heading of a lease file, which a spreadsheet may have saved again in any order. */
+export const keaLeasesSignature = /^(?=.{0,300}\bvalid[_ ]?lifetime\b).{0,300}\bhwaddr\b/im;
 
 export function importKeaLeases(text: string, source: string, included: ReadIncluded, fits: IsFarmAddress): Imported {
   const list = new MachineList('leases');
@@ -26,11 +27,11 @@ export function importKeaLeases(text: string, source: string, included: ReadIncl
 
 function leasesIn(text: string, source: string): readonly LoggedLease[] {
   refuseLongList(text, source);
-  const match = keaLeasesSignature.exec(text);
-  if (match === null) throw invalid(source, "it does not have the heading of Kea's lease file");
-  const start = { index: linesOf(text.slice(0, match.index)).length - 1, separator: match[1] ?? ',' };
-  const [first, ...rows] = rowsFrom(linesOf(text), start, source);
-  const headings = first?.cells.map((cell) => cell.toLowerCase()) ?? [];
+  const lines = linesOf(text);
+  const start = findHeading(lines, separators);
+  if (start === undefined) throw invalid(source, "it does not have the heading of Kea's lease file");
+  const [first, ...rows] = rowsFrom(lines, start, source);
+  const headings = first?.cells.map(normalizeHeading) ?? [];
   if (headings.includes('duid'))
     throw invalid(source, 'it has IPv6 leases, and nodes boot by IPv4: take kea-leases4.csv');
   return rows
@@ -38,14 +39,14 @@ function leasesIn(text: string, source: string): readonly LoggedLease[] {
     .map(({ line, cells }) => {
       if (cells.length <= headings.indexOf('expire')) throw invalid(`${source}:${line}`, 'this lease is cut off');
       const cell = (heading: string): string | undefined => cells[headings.indexOf(heading)] || undefined;
-      const lifetime = Number(cell('valid_lifetime'));
+      const lifetime = Number(cell('validlifetime'));
       return {
         place: `${source}:${line}`,
         rank: Number(cell('expire')) - lifetime,
         mac: cell('hwaddr'),
         address: cell('address'),
         name: cell('hostname')?.replaceAll('&#x2c', ','),
-        clientId: parseClientId(cell('client_id') ?? ''),
+        clientId: parseClientId(cell('clientid') ?? ''),
         // A row without a lifetime deletes the lease.
         isActive: lifetime !== 0 && isActiveState(cell('state')),
       };

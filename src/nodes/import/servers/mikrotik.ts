@@ -4,8 +4,7 @@ import { parseClientId } from '../../../config/identifiers.ts';
 import { leaveOutDisabled } from '../disabled.ts';
 import { hostName } from '../host-names.ts';
 import { type Imported, type IsFarmAddress, looksLikeAddress, MachineList, paddedHex } from '../imported.ts';
-import { type ListedRecord, recordsOf } from '../records.ts';
-import { parsePlainYaml } from '../yaml-fields.ts';
+import { jsonRecords, type ListedRecord } from '../records.ts';
 import { addLeases, type Lease, refuseLongList } from './leases.ts';
 import { routerOsLeases } from './routeros.ts';
 
@@ -14,9 +13,8 @@ export const mikrotikSignature =
 
 export function importMikrotik(text: string, source: string, _included: unknown, fits: IsFarmAddress): Imported {
   refuseLongList(text, source);
-  const isJson = /^\s*(?:\[\s*)?\{/.test(text);
-  if (isJson) parsePlainYaml(text, source);
-  const { leases, changes } = isJson ? { leases: recordsOf(text, source) ?? [], changes: [] } : routerOsLeases(text);
+  const isJson = /"(?:\.id|mac-address)"\s*:/.test(text);
+  const { leases, changes } = isJson ? { leases: jsonRecords(text, source), changes: [] } : routerOsLeases(text);
   const list = new MachineList('leases');
   for (const line of changes)
     list.ignored.push(`${source}:${line}: a command that changes leases; import a new export`);

@@ -1,16 +1,14 @@
 // Reads the clients of a UniFi Network controller from the JSON of its APIs: `rest/user`, `stat/sta` and `clients`.
 import { leaveOutDisabled } from '../disabled.ts';
 import { type Imported, type IsFarmAddress, MachineList } from '../imported.ts';
-import { type ListedRecord, recordsOf } from '../records.ts';
-import { parsePlainYaml } from '../yaml-fields.ts';
+import { jsonRecords, type ListedRecord } from '../records.ts';
 import { addLeases, type Lease } from './leases.ts';
 
 export const unifiSignature = /"(?:use_fixedip|is_wired|usergroup_id|connectedAt|uplinkDeviceId)"\s*:/;
 
 export function importUnifi(text: string, source: string, _included: unknown, fits: IsFarmAddress): Imported {
-  parsePlainYaml(text, source);
   const list = new MachineList('leases');
-  const records = recordsOf(text, source) ?? [];
+  const records = jsonRecords(text, source);
   const total = Number(/"totalCount"\s*:\s*(\d+)/.exec(text)?.[1]);
   if (total > records.length)
     list.ignored.push(
