@@ -45,7 +45,12 @@ export class CalendarFiles {
 /** Names the calendars that cannot be read, have run out, or have events that close no room. */
 export function calendarProblems(calendars: Calendars): readonly StatusProblem[] {
   return [...calendars].flatMap(([name, { holidays, timed, error }]) => {
-    const problem = (reason: string, hint: string) => ({ check: 'holidays', reason: `${name} ${reason}`, hint });
+    const problem = (reason: string, hint: string): StatusProblem => ({
+      check: 'holidays',
+      reason: `${name} ${reason}`,
+      hint,
+      isUrgent: true,
+    });
     if (error !== undefined)
       return problem(
         `cannot be read: ${error}`,
