@@ -16,8 +16,13 @@ static int kernel_log = -1;
 static void print_line(int level, const char *format, va_list arguments) {
   char line[512];
   vsnprintf(line, sizeof line, format, arguments);
-  if (kernel_log < 0) fprintf(stderr, "%s\n", line);
-  else dprintf(kernel_log, "<%d>farm-pack: %s\n", level, line);
+  if (kernel_log < 0) {
+    fprintf(stderr, "%s\n", line);
+    return;
+  }
+  // dprintf() would fail, since it seeks.
+  char record[sizeof line + 32];
+  write_all(kernel_log, record, snprintf(record, sizeof record, "<%d>farm-pack: %s\n", level, line));
 }
 
 void say(const char *format, ...) {
