@@ -83,7 +83,7 @@ it('a running PC follows the overlays, and keeps its version', async () => {
 });
 
 it('a PC reads right bytes while one PC loses its power, another lies, and the server restarts', async () => {
-  const [command, sum] = sumOf('usr/lib/modules', 'usr/lib/x86_64-linux-gnu');
+  const [command, sum] = sumOf('usr/lib/x86_64-linux-gnu', 'usr/lib/modules');
   // The liar has no root for a moment, so its files must be cached.
   const cache = "cat /usr/bin/perl /usr/lib/*/libc.so.6 $(find /usr/lib/*/perl-base -name '*.so') >/dev/null";
   await onConsole(lab, 'n2', `${cache}; perl /root/liar.pl $(pgrep -x farm-pack) $(pgrep -x farm-keeper) >/dev/null`);
@@ -95,6 +95,7 @@ it('a PC reads right bytes while one PC loses its power, another lies, and the s
   }, 300_000);
   await lab.power('n3', 'off');
   await lab.killServe('SIGKILL');
+  await vi.waitFor(() => onConsole(lab, 'n1', "dmesg | grep 'reads wait'"), 120_000);
   expect(await onConsole(lab, 'n1', 'test -s /run/sum || echo reading')).toBe('reading');
   await lab.restartServe();
   for (const name of ['n1', 'n2']) expect(await onConsole(lab, name, 'wait; cat /run/sum', 900)).toContain(sum);
@@ -105,7 +106,7 @@ it('a PC reads right bytes while one PC loses its power, another lies, and the s
 }, 1_800_000);
 
 it('the root outlasts the deaths of its processes in the middle of reads', async () => {
-  const [command, sum] = sumOf('usr/bin', 'usr/share');
+  const [command, sum] = sumOf('usr/lib/modules');
   const kills = 'for name in pack keeper pack pack keeper pack; do sleep 3; pkill -9 -x farm-$name; done';
   const said = await onConsole(
     lab,
