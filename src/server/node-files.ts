@@ -2,19 +2,20 @@
 // signatures.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { gunzipSync } from 'node:zlib';
 import type { Ipv4 } from '../base/addresses.ts';
 import { unlessError } from '../base/errors.ts';
 import type { HttpResponse } from '../boot/http/responses.ts';
 import type { HttpRequest } from '../boot/http/server.ts';
 import { imagesDirectory } from '../config/directory.ts';
-import { type Node, tagClient } from '../config/farm.ts';
-import { overlayArchive } from '../image/build/overlay-archive.ts';
+import type { Node } from '../config/farm.ts';
 import { readImageKey, signBytes } from '../image/sign.ts';
 import type { Images } from '../image-store/images.ts';
 import type { BootSessions } from '../nodes/machines/boot-sessions.ts';
 import type { OverlayAccess } from '../nodes/machines/overlay-access.ts';
 import type { StreamedRoots } from '../nodes/machines/streamed-roots.ts';
 import type { LiveFarm } from '../overlays/live.ts';
+import type { RamRoots } from './ram-roots.ts';
 
 /** Path of the image signing key (PEM), created by `farm image build --sign`. */
 export const imageKeyFile = 'state/image-key';
@@ -25,7 +26,7 @@ export const imageKeyFile = 'state/image-key';
 export const reinstallFile = 'overlays/reinstall';
 
 const nodePath =
-  /^\/boot\/(?:([a-z0-9-]+)|(medium|stream)\/([\w.-]+\/[0-9a-f]{12}))\/(overlay\.tar|reinstall)(\.sig)?$/i;
+  /^\/boot\/(?:([a-z0-9-]+)|(medium|stream)\/([\w.-]+\/[0-9a-f]{12}))\/(overlay\.tar(?:\.gz)?|reinstall)(\.sig)?$/i;
 
 const packedRootPath = /^\/images\/([\w.-]+\/[0-9a-f]{12})\/root\.squashfs$/;
 
@@ -43,13 +44,14 @@ const withheldProgram = Buffer.from(
 interface NodeFileSources {
   readonly live: LiveFarm;
   readonly images: Images;
+  readonly ramRoots: RamRoots;
   readonly access: OverlayAccess;
   readonly sessions: BootSessions;
   readonly streamedRoots: Pick<StreamedRoots, 'note'>;
 }
 
 /**
- * Serves `/boot/<node>/overlay.tar`, `/boot/<node>/reinstall` and their `.sig`, only to that node's address. Outside a
+ * Serves `/boot/<node>/overlay.tar[.gz]` and `/boot/<node>/reinstall`, and their `.sig`, only to that node. Outside a
  * boot, the overlay has only world-readable files. Boot media use `medium/<image>/<version>` for `<node>`, and streamed
  * roots `stream/<image>/<version>`. Returns undefined if not found. Throws `FarmError` `overlay.size`, `image.*`.
  */
@@ -61,7 +63,7 @@ export function nodeFile(sources: NodeFileSources, request: HttpRequest, client:
 }
 
 function overlayOrProgram(
-  { live, images, access, sessions, streamedRoots }: NodeFileSources,
+  { live, images, ramRoots, access, sessions, streamedRoots }: NodeFileSources,
   request: HttpRequest,
   node: Node,
 ): HttpResponse | undefined {
@@ -94,9 +96,8 @@ function overlayOrProgram(
       hint: 'no action is needed: a booting node tries again by itself',
     };
   if (source === 'stream' && withSecrets && !isSignature) streamedRoots.note(node.address, version);
-  const files = withSecrets ? 'listed' : 'world-readable';
-  const bytes = overlayArchive(base, tagClient(live.published.farm, node), files, images.unpackedPaths(base.version));
-  return bytesOrSignature(live, bytes, isSignature);
+  const archive = ramRoots.archive(base, node, withSecrets);
+  return bytesOrSignature(live, file?.toLowerCase().endsWith('.gz') ? archive : gunzipSync(archive), isSignature);
 }
 
 /** Serves a packed root that has closed files to the initramfs of a node that runs it. Others are boot files. */

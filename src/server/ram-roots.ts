@@ -1,4 +1,4 @@
-// Serves the changes of their overlays to running nodes with `root: ram`. src/agent/ram-root/README.md explains how.
+// Serves the overlays of nodes with a root in memory, and their changes. src/agent/ram-root/README.md explains how.
 import { FarmError } from '../base/errors.ts';
 import { readJson } from '../base/json/read.ts';
 import type { HttpResponse } from '../boot/http/responses.ts';
@@ -15,7 +15,8 @@ import {
 } from '../cluster/messages/server/overlay.ts';
 import { type Node, tagClient } from '../config/farm.ts';
 import { foldNames } from '../config/host-range.ts';
-import { listOverlay, type NodeListing } from '../image/build/overlay-listing.ts';
+import { overlayArchive } from '../image/build/overlay-archive.ts';
+import { ListingHistory, listOverlay, type NodeListing } from '../image/build/overlay-listing.ts';
 import type { StatusProblem } from '../nodes/machines/status.ts';
 import { disruptionCheck } from '../nodes/machines/status-response.ts';
 import type { Base } from '../vfs/base.ts';
@@ -30,18 +31,29 @@ export class RamRoots {
   private readonly parts: Parts;
   /** The nodes' listings for the published farm. */
   private listings = new WeakMap<Base, Map<string, NodeListing>>();
-  /** The listings that each node may have: the one that it has named last, and the one that was current then. */
-  private readonly offered = new Map<string, readonly NodeListing[]>();
+  private readonly history = new ListingHistory();
   private readonly lastRequests = new Map<string, { readonly at: number; readonly notes: OverlayRequest['notes'] }>();
   /** The nodes whose overlays were too large at their last listing. */
   private readonly oversized = new Set<string>();
 
   constructor(parts: Parts) {
     this.parts = parts;
-    parts.live.onPublish(() => {
+    parts.live.onPublish(({ byName }) => {
       this.listings = new WeakMap();
-      for (const name of this.offered.keys()) if (!this.isFollowing(name)) this.offered.delete(name);
+      this.history.keep(
+        (version) => parts.images.exists(version),
+        (name) => byName.has(name),
+      );
     });
+  }
+
+  /** Returns the node's overlay.tar.gz. Throws `FarmError` `overlay.size`. */
+  archive(base: Base, node: Node, withSecrets: boolean): Buffer {
+    const client = tagClient(this.parts.live.published.farm, node);
+    const unpacked = this.parts.images.unpackedPaths(base.version);
+    // An edit may come before the agent's first request.
+    if (withSecrets) this.history.add(node.name, listOverlay(base, client, unpacked));
+    return overlayArchive(base, client, withSecrets ? 'listed' : 'world-readable', unpacked);
   }
 
   answer({ body }: HttpRequest, node: Node): HttpResponse {
@@ -68,10 +80,11 @@ export class RamRoots {
       .getOrInsertComputed(base, () => new Map())
       // Today's agent must not replace one that runs on an outdated image's own Node.js.
       .getOrInsertComputed(node.name, () => this.list(base, node, own !== undefined && !images.lacksNode(version)));
-    const earlier = [listing, ...(this.offered.get(node.name) ?? [])].find((each) => each.digest === known);
-    this.offered.set(node.name, earlier === undefined ? [listing] : [earlier, listing]);
-    if (listing.digest !== digest)
-      return earlier === undefined ? { listing: listing.whole() } : { changes: listing.changesSince(earlier) };
+    this.history.add(node.name, listing);
+    if (listing.digest !== digest) {
+      const changes = known === undefined ? undefined : this.history.changes(node.name, listing, known);
+      return changes === undefined ? { listing: listing.whole() } : { changes };
+    }
     if (files === undefined) return {};
     return { files: [...new Set(files)].map((index) => listing.read(index).toString('base64')) };
   }

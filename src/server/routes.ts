@@ -101,7 +101,7 @@ export function farmRoutes(parts: RouteParts): FarmRoutes {
   const file = async (request: HttpRequest, client: Ipv4): Promise<HttpResponse | undefined> => {
     const path = request.path.slice(1);
     const { overlayAccess: access, sessions, streamedRoots } = bootTracker;
-    const sources = { live, images, access, sessions, streamedRoots };
+    const sources = { live, images, ramRoots: parts.ramRoots, access, sessions, streamedRoots };
     const own = gate.refusal(request) === undefined ? nodeFile(sources, request, client) : undefined;
     if (own !== undefined) return own;
     // Menuless ROMs use only TFTP; an HTTP request must not consume a boot action.

@@ -2,6 +2,7 @@
 import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { gunzipSync } from 'node:zlib';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { decryptMessage, encryptMessage, type OverlayReply } from '../../src/cluster/messages/server/overlay.ts';
 import { parseFarm } from '../../src/config/config.ts';
@@ -67,7 +68,7 @@ it("a server's restart leaves the copy as it is", () => {
 
 it('a root in RAM does not get it', () => {
   const node = farm.nodes[1] ?? expect.fail('n2 is missing');
-  expect(overlayArchive(baseOf('old'), tagClient(farm, node)).length).toBeLessThan(10_000);
+  expect(gunzipSync(overlayArchive(baseOf('old'), tagClient(farm, node))).length).toBeLessThan(10_000);
 });
 
 it.each([

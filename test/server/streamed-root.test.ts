@@ -17,6 +17,7 @@ import { bootPlan } from '../../src/nodes/planning.ts';
 import { LiveFarm } from '../../src/overlays/live.ts';
 import { nodeFile } from '../../src/server/node-files.ts';
 import { PieceFiles } from '../../src/server/piece-files.ts';
+import { RamRoots } from '../../src/server/ram-roots.ts';
 import { type MadeImage, makeImage } from '../support/made-image.ts';
 import { makeSmallFarm } from '../support/small-farm.ts';
 
@@ -95,7 +96,8 @@ test("a version is in use from the boot that streams it until the node's next bo
   };
   const fetchOverlay = ({ overlayAccess: access, sessions, streamedRoots }: BootTracker): void => {
     const request = { method: 'GET', path: `/boot/stream/${version}/overlay.tar`, headers: {} } as HttpRequest;
-    expect(nodeFile({ live, images, access, sessions, streamedRoots }, request, address)?.kind).toBe('bytes');
+    const ramRoots = new RamRoots({ live, images } as never);
+    expect(nodeFile({ live, images, ramRoots, access, sessions, streamedRoots }, request, address)?.kind).toBe('bytes');
   };
   await serve(fetchOverlay); // by a user of the node
   expect(readStreamedRoots(directory).get(address)).toBeUndefined();

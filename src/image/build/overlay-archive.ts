@@ -1,10 +1,29 @@
 // Builds a tar of a node's rendered overlays and of the image's tagged and closed files, for nodes that run from RAM.
-import { byPath, listingPath } from '../../cluster/messages/server/overlay.ts';
-import type { Base, BaseObject } from '../../vfs/base.ts';
+//
+// The tar is compressed with gzip. Such a file may be a series of members (RFC 1952 2.2), so the files that all nodes
+// share are compressed once, and a further node costs only its own.
+import { constants, gzipSync } from 'node:zlib';
+import { listingPath } from '../../cluster/messages/server/overlay.ts';
+import type { Base, Content } from '../../vfs/base.ts';
 import type { TagClient } from '../../vfs/tags/tags.ts';
-import { type TarEntry, tarEnd, tarHead, tarPadding } from '../formats/tar.ts';
-import { dataOf, findOverlay, type PathSet } from './overlay-files.ts';
-import { listOverlay } from './overlay-listing.ts';
+import { tarEnd, tarHead, tarPadding } from '../formats/tar.ts';
+import { dataOf, type Found, findOverlay, type PathSet } from './overlay-files.ts';
+import { listOverlay, type NodeListing, type Part } from './overlay-listing.ts';
+
+/** The size from which a file is a member of its own, which is reused after an edit of other files. */
+const largeFileBytes = 32 * 1024;
+/** The most files in one member, which limits the memory that their records take. */
+const filesPerMember = 2000;
+
+/** Compressed data, and its size before. */
+interface SizedMember {
+  readonly size: number;
+  readonly member: Buffer;
+}
+
+const largeFiles = new WeakMap<Content, SizedMember>();
+const commonFiles = new WeakMap<readonly Found[], readonly Buffer[]>();
+const commonEntries = new WeakMap<Part, SizedMember>();
 
 /**
  * Reproducibly archives everything `client` sees in `base` that the squashfs lacks under that name. `unpacked` has the
@@ -18,17 +37,52 @@ export function overlayArchive(
   unpacked?: PathSet,
 ): Buffer {
   const { common, own } = findOverlay(base, client, { unpacked, isPublic: files === 'world-readable' });
-  const records = [...common, ...own].sort(byPath).flatMap(({ path, object }) => record(path, object));
-  if (files !== 'listed') return Buffer.concat([...records, tarEnd]);
-  const data = Buffer.from(JSON.stringify(listOverlay(base, client, unpacked).whole()));
-  const head = tarHead({ path: listingPath, kind: 'file', mode: 0o600, uid: 0, gid: 0, mtime: 0, size: data.length });
-  return Buffer.concat([...records, head, data, tarPadding(data.length), tarEnd]);
+  // No shared file lies in a directory of the node's own, so each directory comes before its files.
+  return Buffer.concat([
+    ...commonFiles.getOrInsertComputed(common, fileMembers),
+    ...fileMembers(own),
+    ...(files === 'listed' ? listingMembers(listOverlay(base, client, unpacked)) : []),
+    compressed([tarEnd]),
+  ]);
 }
 
-function record(path: string, object: BaseObject): readonly Buffer[] {
-  const { kind, mode, uid, gid, mtime, target, device, content } = object;
-  if (kind === 'socket') return [];
-  const data = dataOf(content);
-  const entry: TarEntry = { path, kind, mode, uid, gid, mtime: mtime.seconds, size: data.length, target, device };
-  return [tarHead(entry), data, tarPadding(data.length)];
+/** The level is the quickest, since the server's event loop waits. */
+function compressed(parts: readonly Buffer[]): Buffer {
+  return gzipSync(Buffer.concat(parts), { level: constants.Z_BEST_SPEED });
+}
+
+function fileMembers(files: readonly Found[]): readonly Buffer[] {
+  const members: Buffer[] = [];
+  const records: Buffer[] = [];
+  for (const [index, { path, object }] of files.entries()) {
+    const { kind, mode, uid, gid, mtime, target, device, content } = object;
+    if (kind === 'socket') continue;
+    const head = (size: number) => tarHead({ path, kind, mode, uid, gid, mtime: mtime.seconds, size, target, device });
+    if (content !== undefined && object.size >= largeFileBytes) {
+      const { size, member } = largeFiles.getOrInsertComputed(content, () => sizedMember(dataOf(content)));
+      members.push(compressed([...records.splice(0), head(size)]), member);
+      records.push(tarPadding(size));
+    } else {
+      const data = dataOf(content);
+      records.push(head(data.length), data, tarPadding(data.length));
+    }
+    if ((index + 1) % filesPerMember === 0) members.push(compressed(records.splice(0)));
+  }
+  return [...members, compressed(records)];
+}
+
+function sizedMember(data: Buffer): SizedMember {
+  return { size: data.length, member: compressed([data]) };
+}
+
+/** The node's own entries come first, and so the stored listing is not sorted. */
+function listingMembers({ head, digest, common, own }: NodeListing): readonly Buffer[] {
+  const { size: restSize, member } = commonEntries.getOrInsertComputed(common, ({ entries }) =>
+    sizedMember(Buffer.from(`${JSON.stringify(entries).slice('['.length)}}`)),
+  );
+  const comma = own.entries.length > 0 && common.entries.length > 0 ? ',' : '';
+  const start = Buffer.from(JSON.stringify({ ...head, digest, entries: own.entries }).slice(0, -']}'.length) + comma);
+  const size = start.length + restSize;
+  const header = tarHead({ path: listingPath, kind: 'file', mode: 0o600, uid: 0, gid: 0, mtime: 0, size });
+  return [compressed([header, start]), member, compressed([tarPadding(size)])];
 }

@@ -1,7 +1,10 @@
-// Lists the files of a node with a root in RAM, and compares two such listings (src/agent/ram-root/README.md).
+// Lists the files of a node with a root in RAM, and finds their changes since an earlier listing
+// (src/agent/ram-root/README.md).
 //
 // A listing has two parts: the entries that all nodes share, which are most, and those that depend on tags. The shared
-// part is listed, summed up and compared once for all nodes, so a further node costs only its own part.
+// part is listed, summed up and compared once for all nodes, so a further node costs only its own part. A listing's
+// digest is those of its two parts, and each part has a history of the paths that have changed. So no earlier listing is
+// kept, and a node gets only the changes however late it asks.
 import {
   byPath,
   contentDigest,
@@ -13,35 +16,25 @@ import type { Base, Content } from '../../vfs/base.ts';
 import type { TagClient } from '../../vfs/tags/tags.ts';
 import { dataOf, type Found, findOverlay, type PathSet } from './overlay-files.ts';
 
-interface PartChanges {
-  readonly entries: readonly OverlayEntry[];
-  readonly removed: readonly string[];
-}
+/** The length of a part's digest, which is half of a listing's. */
+const partDigestLength = 32;
 
-/** Entries sorted by path. It keeps no reference to their base, since a node's last listing outlives that. */
-class Part {
+/** Entries sorted by path. It keeps no reference to their base, which a history outlives. */
+export class Part {
   readonly entries: readonly OverlayEntry[];
   readonly contents: readonly (Content | undefined)[];
   readonly digest: string;
-  private readonly changes = new WeakMap<Part, PartChanges>();
 
   constructor(found: readonly Found[]) {
     const listed = found.filter(isListed);
     this.entries = listed.map(entryOf);
     this.contents = listed.map(({ object }) => object.content);
-    this.digest = contentDigest(JSON.stringify(this.entries));
+    this.digest = contentDigest(JSON.stringify(this.entries)).slice(0, partDigestLength);
   }
 
-  changesSince(earlier: Part): PartChanges {
-    return this.changes.getOrInsertComputed(earlier, () => {
-      const left = new Map(earlier.entries.map((entry) => [entry.path, entry]));
-      const entries = this.entries.filter((entry) => {
-        const before = left.get(entry.path);
-        left.delete(entry.path);
-        return before === undefined || !isSameEntry(before, entry);
-      });
-      return { entries, removed: [...left.keys()] };
-    });
+  entryAt(path: string): OverlayEntry | undefined {
+    const entry = this.entries[this.countBefore(path)];
+    return entry?.path === path ? entry : undefined;
   }
 
   /** Returns the number of entries before `path`. */
@@ -54,6 +47,46 @@ class Part {
       else high = middle;
     }
     return low;
+  }
+}
+
+function changedPaths({ entries: before }: Part, { entries: after }: Part): readonly string[] {
+  const paths: string[] = [];
+  let at = 0;
+  for (const entry of after) {
+    for (let gone = before[at]; gone !== undefined && gone.path < entry.path; gone = before[++at])
+      paths.push(gone.path);
+    const earlier = before[at]?.path === entry.path ? before[at++] : undefined;
+    if (earlier === undefined || !isSameEntry(earlier, entry)) paths.push(entry.path);
+  }
+  return [...paths, ...before.slice(at).map(({ path }) => path)];
+}
+
+/** The last state of a part, and the paths that have changed on the way there. */
+class PartHistory {
+  private last: Part;
+  /** Each earlier state, oldest first, with the paths in which the next one differs. */
+  private readonly steps: { readonly digest: string; readonly paths: readonly string[] }[] = [];
+
+  constructor(first: Part) {
+    this.last = first;
+  }
+
+  add(part: Part): void {
+    const { last, steps } = this;
+    this.last = part;
+    if (part.digest === last.digest) return;
+    steps.push({ digest: last.digest, paths: changedPaths(last, part) });
+    // Changes that are longer than the part itself would save nothing.
+    let count = steps.reduce((sum, { paths }) => sum + paths.length, 0);
+    while (count > part.entries.length && steps.length > 1) count -= steps.shift()?.paths.length ?? 0;
+  }
+
+  /** Returns undefined for an unknown state. */
+  changedSince(digest: string): readonly string[] | undefined {
+    if (digest === this.last.digest) return [];
+    const first = this.steps.findLastIndex((step) => step.digest === digest);
+    return first < 0 ? undefined : this.steps.slice(first).flatMap(({ paths }) => paths);
   }
 }
 
@@ -83,25 +116,24 @@ function entryOf({ path, object }: Found): OverlayEntry {
 export class NodeListing {
   /** Changes whenever the entries do. */
   readonly digest: string;
-  private readonly head: Pick<OverlayListing, 'version' | 'only'>;
-  private readonly common: Part;
-  private readonly own: Part;
+  readonly head: Pick<OverlayListing, 'version' | 'only'>;
+  readonly common: Part;
+  readonly own: Part;
 
   constructor(head: Pick<OverlayListing, 'version' | 'only'>, common: Part, own: Part) {
     this.head = head;
     this.common = common;
     this.own = own;
-    this.digest = contentDigest(common.digest + own.digest);
+    this.digest = common.digest + own.digest;
   }
 
   whole(): OverlayListing {
     return this.listingOf([...this.common.entries, ...this.own.entries]);
   }
 
-  changesSince(earlier: NodeListing): ListingChanges {
-    const parts = [this.common.changesSince(earlier.common), this.own.changesSince(earlier.own)];
-    const listing = this.listingOf(parts.flatMap(({ entries }) => entries));
-    return { since: earlier.digest, listing, removed: parts.flatMap(({ removed }) => removed) };
+  /** Returns the listing with only its entries at these paths. */
+  at(paths: readonly string[]): OverlayListing {
+    return this.listingOf(paths.flatMap((path) => this.own.entryAt(path) ?? this.common.entryAt(path) ?? []));
   }
 
   /** Returns the content of the entry that has this index in the whole listing. */
@@ -129,4 +161,36 @@ export function listOverlay(base: Base, client: TagClient, unpacked?: PathSet, o
   const { common, own } = findOverlay(base, client, { unpacked, isPublic: false, only });
   const shared = commonParts.getOrInsertComputed(common, () => new Part(common));
   return new NodeListing({ version: base.version, only }, shared, new Part(own));
+}
+
+/** Remembers how the listings that nodes were given have changed since. */
+export class ListingHistory {
+  /** The histories of the shared parts, by version and selection. */
+  private readonly common = new Map<string, Map<OverlayListing['only'], PartHistory>>();
+  private readonly own = new Map<string, PartHistory>();
+
+  /** Records `listing` as the node's current one. */
+  add(node: string, { head, common, own }: NodeListing): void {
+    const ofVersion = this.common.getOrInsertComputed(head.version, () => new Map());
+    ofVersion.getOrInsertComputed(head.only, () => new PartHistory(common)).add(common);
+    this.own.getOrInsertComputed(node, () => new PartHistory(own)).add(own);
+  }
+
+  /** Returns the changes from the listing with the digest `since`, if that is known, to the one that was just added. */
+  changes(node: string, listing: NodeListing, since: string): ListingChanges | undefined {
+    const { version, only } = listing.head;
+    const common = this.common.get(version)?.get(only)?.changedSince(since.slice(0, partDigestLength));
+    const own = this.own.get(node)?.changedSince(since.slice(partDigestLength));
+    if (common === undefined || own === undefined) return undefined;
+    const paths = [...new Set([...common, ...own])];
+    const changed = listing.at(paths);
+    const present = new Set(changed.entries.map(({ path }) => path));
+    return { since, listing: changed, removed: paths.filter((path) => !present.has(path)) };
+  }
+
+  /** Forgets the versions and nodes that no longer exist. */
+  keep(hasVersion: (version: string) => boolean, hasNode: (name: string) => boolean): void {
+    for (const version of this.common.keys()) if (!hasVersion(version)) this.common.delete(version);
+    for (const name of this.own.keys()) if (!hasNode(name)) this.own.delete(name);
+  }
 }

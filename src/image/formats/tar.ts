@@ -85,7 +85,8 @@ function header(
   bytes.write('ustar\x0000', 257, 'latin1');
   writeNumber(bytes, 329, 8, entry.device?.major ?? 0);
   writeNumber(bytes, 337, 8, entry.device?.minor ?? 0);
-  const sum = bytes.reduce((total, byte) => total + byte, 0);
+  let sum = 0;
+  for (let at = 0; at < block; at++) sum += bytes[at] ?? 0;
   bytes.write(`${sum.toString(8).padStart(6, '0')}\0 `, 148, 'latin1');
   return bytes;
 }

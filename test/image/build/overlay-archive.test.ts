@@ -3,9 +3,12 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { gunzipSync } from 'node:zlib';
 import { afterAll, describe, expect, test } from 'vitest';
 import { parseIpv4 } from '../../../src/base/addresses.ts';
+import { byPath, listingPath } from '../../../src/cluster/messages/server/overlay.ts';
 import { overlayArchive } from '../../../src/image/build/overlay-archive.ts';
+import { listOverlay } from '../../../src/image/build/overlay-listing.ts';
 import { parseMtree } from '../../../src/image/formats/mtree.ts';
 import { graft, type OverlayFile } from '../../../src/vfs/graft.ts';
 import { imageBase } from '../../../src/vfs/image-base.ts';
@@ -42,7 +45,7 @@ if (address === undefined) throw new Error('no address');
 const n1 = { address, host: 'n1', fqdn: 'n1.farm.lan', mac: undefined, groups: [] };
 
 function list(archive: Buffer): readonly string[] {
-  const text = execFileSync('tar', ['--list', '--verbose', '--numeric-owner'], {
+  const text = execFileSync('tar', ['--list', '--gzip', '--verbose', '--numeric-owner'], {
     input: archive,
     env: { ...process.env, TZ: 'UTC' },
   }).toString();
@@ -59,21 +62,45 @@ describe('the overlay archive of a node', () => {
       host: 'n2',
       fqdn: 'n2.farm.lan',
     });
-    expect(archive.every((byte) => byte === 0)).toBe(true);
+    expect(gunzipSync(archive).every((byte) => byte === 0)).toBe(true);
     expect(list(overlayArchive(base, n1))).toEqual([
       'drwxr-xr-x 0/0 0 etc/farm',
       '-rw------- 0/0 6 etc/farm/key',
-      '-rw-r--r-- 0/0 3 etc/hostname',
       'lrwxrwxrwx 0/0 0 etc/link -> /dev/null',
-      '-rw-r----- 3/4 0 motd',
       'drwxr-xr-x 0/0 0 usr/lib/farm',
       '-rwxr-xr-x 0/0 1 usr/lib/farm/agent',
+      '-rw-r--r-- 0/0 3 etc/hostname',
+      '-rw-r----- 3/4 0 motd',
     ]);
   });
 
   test('is reproducible, and differs between nodes', () => {
     expect(overlayArchive(base, n1)).toEqual(overlayArchive(base, n1));
     expect(overlayArchive(base, { ...n1, host: 'n2', fqdn: 'n2.farm.lan' })).not.toEqual(overlayArchive(base, n1));
+  });
+
+  const many = Array.from({ length: 2500 }, (_, index) => overlay(`etc/userdb/u${index}`, `user ${index}`));
+  const large = overlay('etc/large', 'a line\n'.repeat(10_001));
+  const own = overlay('etc/own$$HOST=n2$$', 'of n2');
+  test.each([
+    ['no', []],
+    ['only shared', [large]],
+    ['only own', [own]],
+    ['many and large', [...many, large, own]],
+  ])('has all contents and the whole listing, for a node with %s files', (_, files) => {
+    const n2 = { ...n1, host: 'n2', fqdn: 'n2.farm.lan' };
+    const layers = graft(image, files);
+    overlayArchive(layers, n1, 'listed');
+    const input = overlayArchive(layers, n2, 'listed');
+    const unpacked = (...words: string[]) => String(execFileSync('tar', ['-xzO', ...words], { input }));
+    const listing = JSON.parse(unpacked(listingPath));
+    listing.entries.sort(byPath);
+    expect(listing).toEqual(listOverlay(layers, n2).whole());
+    const shared = files.filter((file) => file !== own).sort(byPath);
+    const texts = [...shared, ...files.filter((file) => file === own)].map(
+      ({ body }) => body.kind === 'bytes' && body.bytes,
+    );
+    expect(unpacked('--exclude', listingPath)).toBe(texts.join(''));
   });
 
   test('is refused when it is too large for memory', () => {
@@ -98,12 +125,12 @@ test('the public archive omits files that are not world-readable on the node', (
   ];
   const layers = graft(closed, files);
   expect(
-    overlayArchive(layers, n1)
+    gunzipSync(overlayArchive(layers, n1))
       .toString()
       .match(/secret/g),
   ).toHaveLength(3);
   expect(
-    overlayArchive(layers, n1, 'world-readable')
+    gunzipSync(overlayArchive(layers, n1, 'world-readable'))
       .toString()
       .match(/secret|public/g),
   ).toEqual(['public']);

@@ -2,9 +2,14 @@
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { ipv4 } from '../../../src/base/addresses.ts';
-import { byPath, contentDigest, updatedListing } from '../../../src/cluster/messages/server/overlay.ts';
+import {
+  byPath,
+  contentDigest,
+  type OverlayListing,
+  updatedListing,
+} from '../../../src/cluster/messages/server/overlay.ts';
 import { dataOf } from '../../../src/image/build/overlay-files.ts';
-import { listOverlay } from '../../../src/image/build/overlay-listing.ts';
+import { ListingHistory, listOverlay, type NodeListing } from '../../../src/image/build/overlay-listing.ts';
 import { parseMtree } from '../../../src/image/formats/mtree.ts';
 import type { Base } from '../../../src/vfs/base.ts';
 import { graft, type OverlayFile } from '../../../src/vfs/graft.ts';
@@ -53,28 +58,67 @@ function* seenBy(client: TagClient, base: Base, directory = base.root, above = '
   }
 }
 
-it('the changes turn the earlier listing into the new one, whose indexes lead to its contents', async () => {
-  const property = fc.property(files, files, files, fc.boolean(), (kept, removed, added, isPartial) => {
-    const before = graft(image, [...kept, ...removed]);
-    const after = graft(image, [...kept, ...added]);
-    const only = isPartial ? ['a'] : undefined;
-    for (const client of clients) {
-      const earlier = listOverlay(before, client);
-      const listing = listOverlay(after, client, undefined, only);
-      const updated = updatedListing(earlier.whole(), { changes: listing.changesSince(earlier) })!;
-      expect(updated).toEqual(listing.whole());
-      const seen = [...seenBy(client, after)].filter(({ path }) => !isPartial || path.startsWith('a'));
-      expect(updated.entries).toMatchObject(seen.sort(byPath));
-      for (const [index, { kind, content }] of updated.entries.entries())
-        if (kind === 'file') expect(contentDigest(listing.read(index))).toBe(content);
-      if (listing.digest === earlier.digest) expect(updated.entries).toEqual(earlier.whole().entries);
+function checkedListing(base: Base, client: TagClient, only: readonly string[] | undefined): NodeListing {
+  const listing = listOverlay(base, client, undefined, only);
+  const { entries } = listing.whole();
+  const seen = [...seenBy(client, base)].filter(({ path }) => only?.some((start) => path.startsWith(start)) ?? true);
+  expect(entries).toMatchObject(seen.sort(byPath));
+  for (const [index, { kind, content }] of entries.entries())
+    if (kind === 'file') expect(contentDigest(listing.read(index))).toBe(content);
+  return listing;
+}
+
+it('the changes turn any earlier listing into the new one, whose indexes lead to its contents', async () => {
+  const edits = fc.array(fc.record({ files, asking: fc.subarray(clients) }), { minLength: 2, maxLength: 5 });
+  let changed = 0;
+  const property = fc.property(files, edits, fc.constantFrom(undefined, ['a']), (kept, edits, only) => {
+    const history = new ListingHistory();
+    const given = new Map<TagClient, OverlayListing[]>();
+    const ask = (base: Base, client: TagClient): void => {
+      const listing = checkedListing(base, client, only);
+      history.add(client.host, listing);
+      for (const earlier of given.getOrInsert(client, [])) {
+        const changes = history.changes(client.host, listing, earlier.digest);
+        if (changes === undefined) continue;
+        expect(updatedListing(earlier, { changes })).toEqual(listing.whole());
+        if (earlier.digest !== listing.digest) changed++;
+      }
+      given.get(client)!.push(listing.whole());
+    };
+    for (const { files, asking } of edits) {
+      const base = graft(image, [...kept, ...files]);
+      for (const client of asking) ask(base, client);
     }
   });
   await fc.assert(property);
+  expect(changed).toBeGreaterThan(0);
+});
+
+/** Returns the listing of 20 files, of which the first has this text. */
+function listingWith(text: string, client: TagClient) {
+  const all = Array.from({ length: 20 }, (_, index): OverlayFile => {
+    const bytes = Buffer.from(index === 0 ? text : '');
+    return { path: `f${index}`, mode: 0o644, uid: 0, gid: 0, size: bytes.length, body: { kind: 'bytes', bytes } };
+  });
+  return listOverlay(graft(image, all), client);
+}
+
+it.each([
+  [20, ['f0']],
+  [21, undefined],
+])('after %i edits of one of 20 files, a node that has missed them all gets the entries %j', (edits, paths) => {
+  const [late, other] = clients as [TagClient, TagClient];
+  const history = new ListingHistory();
+  const first = listingWith('0', late);
+  history.add(late.host, first);
+  for (let edit = 1; edit <= edits; edit++) history.add(other.host, listingWith(String(edit), other));
+  const last = listingWith(String(edits), late);
+  history.add(late.host, last);
+  expect(history.changes(late.host, last, first.digest)?.listing.entries.map(({ path }) => path)).toEqual(paths);
 });
 
 it('changes are refused for another listing', () => {
-  const listing = listOverlay(image, clients[0]!);
-  const other = { ...listing.whole(), digest: '0'.repeat(64) };
-  expect(() => updatedListing(other, { changes: listing.changesSince(listing) })).toThrow('another listing');
+  const listing = listOverlay(image, clients[0]!).whole();
+  const changes = { since: '0'.repeat(64), listing, removed: [] };
+  expect(() => updatedListing(listing, { changes })).toThrow('another listing');
 });

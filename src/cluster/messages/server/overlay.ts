@@ -57,7 +57,7 @@ export const readListing = objectParser(() => ({
   version: text,
   /** Changes whenever the entries do. */
   digest: digest(),
-  /** Sorted by path. */
+  /** Sorted by path, except in the file at `listingPath`. */
   entries: anyList(readEntry.schema),
   /** If present, the listing says nothing about the paths that begin otherwise. */
   only: optional(anyList(text)),

@@ -69,11 +69,11 @@ describe.each([false, true])('a root in RAM, with sealed: %s', (isSealed) => {
     await lab.serve();
     machine = lab.plugIn('52:54:00:00:00:01', '10.11.0.11');
     await (isSealed ? machine.boot() : machine.askForAddress());
-    const archive = join(lab.directory, 'overlay.tar');
-    await machine.curl(`${server}/boot/n1/overlay.tar`, '--fail', '--user-agent', 'Wget', '--output', archive);
+    const archive = join(lab.directory, 'overlay.tar.gz');
+    await machine.curl(`${server}/boot/n1/overlay.tar.gz`, '--fail', '--user-agent', 'Wget', '--output', archive);
     for (const copy of [root, image])
       cpSync(join(lab.directory, 'images/debian-13', lab.version, 'root'), copy, { recursive: true });
-    execFileSync('busybox', ['tar', '-x', '-p', '-f', archive, '-C', root]);
+    execFileSync('busybox', ['tar', '-x', '-z', '-p', '-f', archive, '-C', root]);
     agent = startAgent();
   });
 
