@@ -10,7 +10,8 @@ import type { Farm } from './farm.ts';
 import { readNodeLines } from './node-lines.ts';
 import { plainNode } from './plain-nodes.ts';
 import type { NodeConfig } from './schema.ts';
-import { takeUserLines, userLineValues } from './users/user-lines.ts';
+import { plainUsers } from './users/plain-users.ts';
+import { takeUserLines } from './users/user-lines.ts';
 import { validateFarm } from './validate-farm.ts';
 import { keepVarsSpelling } from './vars.ts';
 
@@ -73,34 +74,36 @@ export function editableText(bytes: Buffer, directory: string): string {
  * error positions.
  */
 function quickFarm(text: string, directory: string): Farm | undefined {
-  const users: (readonly [string, unknown])[] = [];
-  const withoutUsers = takeUserLines(text, ({ name, start, end }) => {
-    users.push([name, userLineValues(text.slice(start, end))]);
-  });
+  const userLines: (readonly [name: string, line: string])[] = [];
+  const withoutUsers = takeUserLines(text, ({ name, start, end }) => userLines.push([name, text.slice(start, end)]));
   const lines = readNodeLines(withoutUsers);
-  if (lines === undefined && users.length === 0) return undefined;
+  const users = plainUsers(userLines);
+  if (users === undefined || (lines === undefined && users.size === 0)) return undefined;
   const plain = new Map<string, NodeConfig>();
-  const others: (readonly [string, unknown])[] = [];
+  const others = new Map<string, unknown>();
   for (const [name, fields] of lines?.nodes ?? []) {
     const node = plainNode(name, fields);
-    if (node === undefined) others.push([name, fields]);
+    if (node === undefined) others.set(name, fields);
     else plain.set(name, node);
   }
   const check = (rest: unknown): ReturnType<typeof validateFarm> => {
     const withNodes = lines === undefined ? rest : withEntries(rest, 'nodes', others);
-    const whole = users.length === 0 ? withNodes : withEntries(withNodes, 'users', users);
-    return whole === undefined ? { issues: [] } : validateFarm(whole, directory, plain);
+    const isSound = withNodes !== undefined && (users.size === 0 || hasRoomFor(withNodes, 'users', users));
+    return isSound ? validateFarm(withNodes, directory, plain, users) : { issues: [] };
   };
   const file = readYaml(lines?.rest ?? withoutUsers, configFile, check, keepVarsSpelling);
   return file.kind === 'data' ? file.data : undefined;
 }
 
-/** Adds `entries` to the map `key`. Returns undefined for a duplicate name, or if `key` was not the top-level key. */
-function withEntries(config: unknown, key: string, entries: readonly (readonly [string, unknown])[]): unknown {
-  if (typeof config !== 'object' || config === null) return undefined;
+/** Returns false if the map `key` has one of the names of `entries`, or if `key` was not the top-level key. */
+function hasRoomFor(config: unknown, key: string, entries: ReadonlyMap<string, unknown>): config is object {
+  if (typeof config !== 'object' || config === null) return false;
   const map: unknown = Reflect.get(config, key);
-  if (typeof map !== 'object' || Array.isArray(map)) return undefined;
-  const all = [...Object.entries(map ?? {}), ...entries];
-  const merged = Object.fromEntries(all);
-  return Object.keys(merged).length === all.length ? { ...config, [key]: merged } : undefined;
+  return typeof map === 'object' && !Array.isArray(map) && !Object.keys(map ?? {}).some((name) => entries.has(name));
+}
+
+/** Adds `entries` to the map `key`. Returns undefined if it has no room for them. */
+function withEntries(config: unknown, key: string, entries: ReadonlyMap<string, unknown>): unknown {
+  if (!hasRoomFor(config, key, entries)) return undefined;
+  return { ...config, [key]: { ...Reflect.get(config, key), ...Object.fromEntries(entries) } };
 }

@@ -324,6 +324,7 @@ const coreMaps: Readonly<Record<string, z.ZodObject>> = {
 
 interface FarmSchemas {
   readonly farm: z.ZodType<FarmConfig>;
+  readonly user: z.ZodType<FarmConfig['users'][string]>;
   /** The schemas of all maps in farm.yaml, by path. `*` matches a name or list index. */
   readonly byPath: Readonly<Record<string, z.ZodObject>>;
 }
@@ -372,6 +373,7 @@ function withFeatures(features: readonly FeatureSettings[]): FarmSchemas {
   };
   return {
     farm,
+    user,
     byPath: mergeDistinct(
       'farm.yaml map',
       maps,

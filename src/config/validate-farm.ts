@@ -36,6 +36,7 @@ import {
 import { sharedPathErrors } from './shared.ts';
 import { openTrust } from './trust.ts';
 import { accountsOf } from './users/accounts.ts';
+import type { UserConfig } from './users/plain-users.ts';
 import { varsLayers } from './vars.ts';
 
 /** By default, unknown machines are registered only during initial setup. */
@@ -45,17 +46,19 @@ const registerDefaults = { limit: 32, windowSeconds: 1800 };
 const defaultReserveBytes = 512 * 1024 ** 2;
 
 /**
- * Validates the parsed `value` of the farm.yaml in `directory`. `plain` holds the nodes that bypassed the YAML parser
- * and are missing from `value`.
+ * Validates the parsed `value` of the farm.yaml in `directory`. `plain` and `plainUsers` hold the nodes and users
+ * that bypassed the YAML parser and are missing from `value`.
  */
 export function validateFarm(
   value: unknown,
   directory: string,
   plain: ReadonlyMap<string, NodeConfig> = new Map(),
+  plainUsers: ReadonlyMap<string, UserConfig> = new Map(),
 ): Checked<Farm> {
   const parsed = farmSchemas().farm.safeParse(value, { error: describeZodIssue });
   if (!parsed.success) return { issues: toValidationIssues(parsed.error.issues, keysAt, placesOf, exportOptionHint) };
   const data = { ...parsed.data, profiles: withFarmDefaults(parsed.data) };
+  for (const [name, user] of plainUsers) data.users[name] = user;
   const unreachable = linkErrors(data.networks);
   if (unreachable.length > 0) return { issues: unreachable };
   const errors: ValidationIssue[] = [];

@@ -5,9 +5,11 @@ import { SharedRun } from '../base/disk/shared-run.ts';
 import { errorMessage, systemCode } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import { imagesDirectory } from '../config/directory.ts';
+import { isSameList } from '../overlays/farm-changes.ts';
 import { imagesOf } from '../overlays/file-owners.ts';
-import type { LiveFarm } from '../overlays/live.ts';
+import type { LiveFarm, Published } from '../overlays/live.ts';
 import { nodesWith } from './findings.ts';
+import { comparedFiles, comparedSettings } from './scan/base-stamps.ts';
 import type { ScanRequest } from './scan/current.ts';
 import { parseRecord, recordPath, type ScanHead } from './scan/record.ts';
 import type { ScanSources } from './scan/scan.ts';
@@ -25,6 +27,19 @@ const maxAwaitedTrees = 100;
 /** Runs `scanForConflicts` in another process. */
 type ScanApart = (request: ScanRequest, signal: AbortSignal) => Promise<ScanHead>;
 
+/** All of a farm that can begin or end a conflict. */
+interface ComparedParts {
+  readonly settings: string;
+  readonly files: Published['overlay'];
+}
+
+function comparedParts({ farm, overlay }: Published): ComparedParts {
+  return {
+    settings: JSON.stringify(farm.nodes.map((node) => comparedSettings(farm, node))),
+    files: comparedFiles(overlay),
+  };
+}
+
 export class ConflictWatch {
   private readonly live: LiveFarm;
   private readonly sources: ScanSources;
@@ -38,6 +53,8 @@ export class ConflictWatch {
   private seen: { readonly record: string; readonly versions: string } | undefined;
   /** The `waitingJournals` at the last poll. */
   private seenWaiting = '';
+  /** Undefined if the next published farm needs a scan in any case. */
+  private compared: ComparedParts | undefined;
   private checksAllTrees = false;
   /** Resolves when the last change of images or overlays is scanned. */
   private changeScanned: Promise<void> = Promise.resolve();
@@ -63,7 +80,13 @@ export class ConflictWatch {
   }
 
   start(): void {
-    this.live.onPublish(() => this.scanChange(true));
+    this.compared = comparedParts(this.live.published);
+    this.live.onPublish((published) => {
+      const before = this.lastError === undefined ? this.compared : undefined;
+      this.compared = comparedParts(published);
+      if (before?.settings !== this.compared.settings || !isSameList(before.files, this.compared.files))
+        this.scanChange(true);
+    });
     this.timer = setInterval(() => this.polls.schedule(), pollIntervalMs).unref();
     this.checksAllTrees = true;
     this.polls.schedule();
@@ -124,6 +147,7 @@ export class ConflictWatch {
     await this.countTrees();
     const { signal } = this.shutdown;
     // A farm.yaml that the server has rejected is reported already, and its correction is published.
+    if (this.live.isRejected) this.compared = undefined;
     if (signal.aborted || this.live.isRejected || (this.treeCount === 0 && this.head === undefined)) return;
     const rescan = this.checksAllTrees ? 'written' : 'watched';
     this.checksAllTrees = false;

@@ -7,7 +7,7 @@
 //   farm.yaml, overlays/ or the server's accounts change
 //     -> wait 100 ms for the rest of the editor's save
 //     -> read and render everything (reading.ts); the server does that in a worker process, which renders only the
-//        accounts that have changed, and sends only the files that have (host/workers/farm-reader.ts)
+//        accounts that have changed, and sends only the accounts and files that have (host/workers/farm-reader.ts)
 //     -> `correct` may edit farm.yaml, which is then read again (nodes/machines/address-follower.ts)
 //     -> replace the snapshot, and call the listeners
 //
@@ -38,8 +38,8 @@ import { accountFiles, accountsDirectory } from '../config/users/server-account-
 import { configWarnings } from '../config/warnings.ts';
 import type { OverlaySource } from '../templating/render.ts';
 import type { OverlayFile } from '../vfs/graft.ts';
+import { isSameList } from './farm-changes.ts';
 import { type FarmOverlay, type OverlayProblem, ownerProblems } from './farm-overlay.ts';
-import { isSameList } from './file-changes.ts';
 import { type FarmReading, type FarmReadRequest, readFarm } from './reading.ts';
 import type { Rejection } from './rejection.ts';
 import { unresolvedMounts } from './unresolved-mounts.ts';

@@ -9,9 +9,8 @@ export function lookupAt(files: Iterable<OverlayFile>, path: string): (client: T
   const byPath = new Map<string, OverlayFile>();
   /** The entries of the directories on the way, with their stored paths. */
   const directories = new Map<string, TagIndex<string>>();
-  const start = names.slice(0, 2).join('/');
   for (const file of files) {
-    if (!file.path.startsWith(start) && !file.path.includes('$$')) continue;
+    if (!mayDecide(file.path, path)) continue;
     let above = '';
     for (const [depth, name] of file.path.split('/').entries()) {
       // A directive for a whole directory has no plain name.
@@ -27,4 +26,11 @@ export function lookupAt(files: Iterable<OverlayFile>, path: string): (client: T
     for (const name of names) at = at === undefined ? undefined : directories.get(at)?.resolve(name, client);
     return at === undefined ? undefined : byPath.get(at);
   };
+}
+
+/** Returns true if `stored` is `path`, or first differs from it by a tag. No other file has any effect on `path`. */
+function mayDecide(stored: string, path: string): boolean {
+  let at = 0;
+  while (at < path.length && stored[at] === path[at]) at++;
+  return at === path.length || stored.startsWith('$$', at);
 }

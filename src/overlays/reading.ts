@@ -10,9 +10,8 @@ import { readServerAccounts } from '../config/users/server-account-files.ts';
 import { withServerAccounts } from '../config/users/server-accounts.ts';
 import type { OverlaySource } from '../templating/render.ts';
 import { RenderMemory } from '../templating/render-memory.ts';
-import type { OverlayFile } from '../vfs/graft.ts';
+import { type FarmChanges, farmChanges, type RenderedFarm } from './farm-changes.ts';
 import { type FarmOverlay, renderFarmOverlay } from './farm-overlay.ts';
-import { type FileChanges, fileChanges } from './file-changes.ts';
 import { hostKeys } from './host-keys.ts';
 import { rememberGivenLines } from './managed/given-lines.ts';
 
@@ -71,19 +70,19 @@ export function readFarm(request: FarmReadRequest, memory?: RenderMemory): FarmR
   };
 }
 
-/** A reading whose files are given as the changes since the reader's last one. */
-export interface FarmChanges extends Omit<FarmReading, 'files'> {
-  readonly changes: FileChanges;
+/** A reading whose farm and files are given as the changes since the reader's last one. */
+export interface ChangesReading extends Omit<FarmReading, keyof RenderedFarm> {
+  readonly changes: FarmChanges;
 }
 
 /** Returns a function that reads the farm again and again, and renders only the accounts that have changed. */
-export function farmChangesReader(): (request: FarmReadRequest) => FarmChanges {
+export function farmChangesReader(): (request: FarmReadRequest) => ChangesReading {
   const memory = new RenderMemory();
-  let last: readonly OverlayFile[] = [];
+  let last: RenderedFarm | undefined;
   return (request) => {
-    const { files, ...rest } = readFarm(request, memory);
-    const changes = fileChanges(last, files);
-    last = files;
+    const { farm, files, ...rest } = readFarm(request, memory);
+    const changes = farmChanges(last, { farm, files });
+    last = { farm, files };
     return { ...rest, changes };
   };
 }

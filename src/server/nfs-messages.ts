@@ -7,7 +7,7 @@ import type { Bottleneck } from '../config/disks/bottleneck.ts';
 import type { Obstacle } from '../config/disks/obstacle.ts';
 import type { Logins } from '../config/node-trust.ts';
 import type { TreeOutcome, TreeRequest } from '../conflicts/end.ts';
-import type { FileChanges } from '../overlays/file-changes.ts';
+import type { FarmChanges } from '../overlays/farm-changes.ts';
 import type { Published } from '../overlays/live.ts';
 import type { NfsEvent } from '../protocols/nfs/exports.ts';
 import type { Mapping } from '../protocols/rpc/portmap/mappings.ts';
@@ -22,10 +22,8 @@ export interface Charge {
 export type Served = Pick<Published, 'farm' | 'overlay' | 'openmosixMap'>;
 
 /** A new `Served`, for a process that has the one before. */
-export interface PackedServed {
-  readonly overlay: FileChanges;
-  /** The other fields, serialized once for all processes. */
-  readonly rest: Uint8Array;
+export interface PackedServed extends Pick<Served, 'openmosixMap'> {
+  readonly changes: FarmChanges;
 }
 
 export type NfsWorkerRequest =

@@ -1,7 +1,6 @@
 // Entry point of an NFS process, which owns some nodes' private trees and serves their calls.
 
 import { Socket } from 'node:net';
-import { deserialize } from 'node:v8';
 import { type Ipv4, ipv4Number } from '../base/addresses.ts';
 import { systemClock } from '../base/clock.ts';
 import { diskReports } from '../base/disk/disk-queue.ts';
@@ -17,7 +16,7 @@ import { firstSharedOwner } from '../config/shared.ts';
 import { changeServedTree, withRefusal } from '../conflicts/end.ts';
 import * as features from '../features/index.ts';
 import { Images } from '../image-store/images.ts';
-import { applyingChanges } from '../overlays/file-changes.ts';
+import { applyingChanges } from '../overlays/farm-changes.ts';
 import type { FollowedFarm, Published } from '../overlays/live.ts';
 import { CompletedCalls } from '../protocols/nfs/completed-calls.ts';
 import type { NfsEvent } from '../protocols/nfs/exports.ts';
@@ -229,9 +228,11 @@ async function handleRequest(
   return { sockets: server.sockets, mappings: server.mappings };
 }
 
-async function republish(now: Running, { overlay, rest }: PackedServed): Promise<Running> {
-  const files = await runCooperatively(applyingChanges(now.farm.published.overlay, overlay));
-  const served: Served = { ...deserialize(rest), overlay: files };
+async function republish(now: Running, { changes, openmosixMap }: PackedServed): Promise<Running> {
+  const { published } = now.farm;
+  const before = { farm: published.farm, files: published.overlay };
+  const { farm, files } = await runCooperatively(applyingChanges(before, changes));
+  const served: Served = { farm, overlay: files, openmosixMap };
   await now.images.prepareOverlay(served.overlay);
   now.farm.publish(served);
   return now;

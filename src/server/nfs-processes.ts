@@ -3,7 +3,6 @@
 import { createServer, type Socket } from 'node:net';
 import { availableParallelism } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
-import { serialize } from 'node:v8';
 import { type Ipv4, ipv4FromPeer, ipv4Number } from '../base/addresses.ts';
 import type { Clock } from '../base/clock.ts';
 import { FarmError } from '../base/errors.ts';
@@ -63,10 +62,9 @@ export class NfsProcesses {
     const { live, count, observe, hasRoot, log } = options;
     const relays = Array.from({ length: count }, (_, index) => nfsRelay(live.directory, index));
     this.workers = relays.map((_, index) => new NfsWorker(index, relays, live, { observe, hasRoot }, log));
-    live.onPublish(({ farm, overlay, openmosixMap }) => {
+    live.onPublish((published) => {
       if (this.isClosed) return;
-      const rest = serialize({ farm, openmosixMap });
-      for (const worker of this.workers) worker.publish(overlay, rest);
+      for (const worker of this.workers) worker.publish(published);
     });
   }
 

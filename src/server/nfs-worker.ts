@@ -11,7 +11,7 @@ import type { Log } from '../base/log.ts';
 import type { Obstacle } from '../config/disks/obstacle.ts';
 import type { Logins } from '../config/node-trust.ts';
 import { nodeProgram } from '../host/node-program.ts';
-import { fileChanges } from '../overlays/file-changes.ts';
+import { farmChanges, type RenderedFarm } from '../overlays/farm-changes.ts';
 import type { LiveFarm, Published } from '../overlays/live.ts';
 import type { NfsEvent } from '../protocols/nfs/exports.ts';
 import { Relay } from '../protocols/rpc/process-relay.ts';
@@ -21,7 +21,6 @@ import type {
   LockServerInfo,
   NfsWorkerAnswer,
   NfsWorkerRequest,
-  PackedServed,
   Served,
   ToProcess,
 } from './nfs-messages.ts';
@@ -57,8 +56,8 @@ export class NfsWorker {
   private readonly mounts: MountCallbacks;
   private readonly log: Log;
   private child: ChildProcess | undefined;
-  /** The overlay that the process was last sent. */
-  private overlay: Served['overlay'] = [];
+  /** The farm that the process was last sent. */
+  private sent: RenderedFarm | undefined;
   private ready = false;
   private closing = false;
   private readonly waiting: Socket[] = [];
@@ -97,7 +96,7 @@ export class NfsWorker {
       );
     }
     this.child = child;
-    this.overlay = live.published.overlay;
+    this.sent = { farm: live.published.farm, files: live.published.overlay };
     this.send({
       kind: 'start',
       index,
@@ -222,9 +221,9 @@ export class NfsWorker {
     this.send({ kind: 'release', address, why });
   }
 
-  publish(overlay: Served['overlay'], rest: PackedServed['rest']): void {
-    this.send({ kind: 'published', served: { overlay: fileChanges(this.overlay, overlay), rest } });
-    this.overlay = overlay;
+  publish({ farm, overlay: files, openmosixMap }: Served): void {
+    this.send({ kind: 'published', served: { changes: farmChanges(this.sent, { farm, files }), openmosixMap } });
+    this.sent = { farm, files };
   }
 
   take(socket: Socket): void {

@@ -142,7 +142,7 @@ function renderSource(
   });
   const files: OverlayFile[] = [];
   let fault: RenderedSource['fault'];
-  for (const scope of loop === undefined ? onlyScope(nameText, scopes) : scopes[loop]) {
+  for (const scope of loop === undefined ? onlyScope(nameText, scopes) : scopes(loop)) {
     try {
       const made = fileOf(scope);
       if (made !== undefined) files.push(made);
@@ -157,8 +157,8 @@ function renderSource(
 /** For a template rendered once: the node's scope if a HOST tag names one, otherwise the common scope. */
 function onlyScope(name: string, scopes: ReturnType<typeof scopesOf>): readonly Scope[] {
   const tag = parseTaggedName(name.slice(name.lastIndexOf('/') + 1))?.tag;
-  const own = tag?.kind === 'host' ? scopes.node.find(({ node }) => node?.toLowerCase() === tag.name) : undefined;
-  return own === undefined ? scopes.all : [own];
+  const own = tag?.kind === 'host' ? scopes('node').find(({ node }) => node?.toLowerCase() === tag.name) : undefined;
+  return own === undefined ? scopes('all') : [own];
 }
 
 /** Returns a function that renders the content for one scope. */

@@ -53,6 +53,7 @@ export interface Scope {
   readonly node?: string;
 }
 
+/** Returns a function that gives the scopes of a loop. It makes them when they are first asked for. */
 export function scopesOf({
   farm,
   vars = {},
@@ -61,27 +62,32 @@ export function scopesOf({
   users = [],
   groups = [],
   memberships = [],
-}: RenderContext): Readonly<Record<Loop | 'all', readonly Scope[]>> {
+}: RenderContext): (loop: Loop | 'all') => readonly Scope[] {
   const common = { farm, vars, nodes, networks, users, groups, memberships };
-  return {
-    all: [{ values: common, who: 'for all nodes' }],
-    node: nodes.map((node) => ({
-      values: { ...common, vars: node.vars ?? vars, node },
-      who: `for node ${node.name}`,
-      node: node.name,
-    })),
-    interface: nodes.flatMap((node) =>
-      (node.interfaces ?? []).map((each) => ({
-        values: { ...common, vars: node.vars ?? vars, node, interface: each },
-        who: `for interface ${each.name} of node ${node.name}`,
+  const makers: Record<Loop | 'all', () => readonly Scope[]> = {
+    all: () => [{ values: common, who: 'for all nodes' }],
+    node: () =>
+      nodes.map((node) => ({
+        values: { ...common, vars: node.vars ?? vars, node },
+        who: `for node ${node.name}`,
+        node: node.name,
       })),
-    ),
-    network: networks.map((network) => ({ values: { ...common, network }, who: `for network ${network.name}` })),
-    user: users.map((user) => ({ values: { ...common, user }, who: `for user ${user.name}` })),
-    group: groups.map((group) => ({ values: { ...common, group }, who: `for group ${group.name}` })),
-    membership: memberships.map((membership) => ({
-      values: { ...common, membership },
-      who: `for ${membership.user} in group ${membership.group}`,
-    })),
+    interface: () =>
+      nodes.flatMap((node) =>
+        (node.interfaces ?? []).map((each) => ({
+          values: { ...common, vars: node.vars ?? vars, node, interface: each },
+          who: `for interface ${each.name} of node ${node.name}`,
+        })),
+      ),
+    network: () => networks.map((network) => ({ values: { ...common, network }, who: `for network ${network.name}` })),
+    user: () => users.map((user) => ({ values: { ...common, user }, who: `for user ${user.name}` })),
+    group: () => groups.map((group) => ({ values: { ...common, group }, who: `for group ${group.name}` })),
+    membership: () =>
+      memberships.map((membership) => ({
+        values: { ...common, membership },
+        who: `for ${membership.user} in group ${membership.group}`,
+      })),
   };
+  const made = new Map<Loop | 'all', readonly Scope[]>();
+  return (loop) => made.getOrInsertComputed(loop, makers[loop]);
 }

@@ -1,16 +1,16 @@
 // A reader that remembers its last rendering, and sends only the changes, gives the same files as a fresh one.
-import { mkdirSync, mkdtempDisposableSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempDisposableSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { deserialize, serialize } from 'node:v8';
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { runToCompletion } from '../../src/base/steps.ts';
-import { loadFarm } from '../../src/config/config.ts';
+import { loadFarm, parseFarm } from '../../src/config/config.ts';
+import { applyingChanges, farmChanges, type RenderedFarm, reusing } from '../../src/overlays/farm-changes.ts';
 import { renderFarmOverlay } from '../../src/overlays/farm-overlay.ts';
-import { applyingChanges, fileChanges, reusingFiles } from '../../src/overlays/file-changes.ts';
 import { overlayLayout } from '../../src/overlays/layout.ts';
-import { type FarmChanges, type FarmReadRequest, farmChangesReader, readFarm } from '../../src/overlays/reading.ts';
+import { type ChangesReading, type FarmReadRequest, farmChangesReader, readFarm } from '../../src/overlays/reading.ts';
 import { RenderMemory } from '../../src/templating/render-memory.ts';
 import type { OverlayFile } from '../../src/vfs/graft.ts';
 
@@ -73,7 +73,7 @@ function write(directory: string, { name, motto, staff, nodes, ann, bea, ...part
   if (template) writeFileSync(path, template, { mode: Number.parseInt(mode, 8) });
 }
 
-it('after any edits, the remembering reader has the files and faults of a fresh one', async () => {
+it('after any edits, the remembering reader has the farm, files and faults of a fresh one', async () => {
   using top = mkdtempDisposableSync(join(tmpdir(), 'farm-incremental-'));
   const directory = top.path;
   const parts = firstParts();
@@ -89,7 +89,7 @@ it('after any edits, the remembering reader has the files and faults of a fresh 
     key: Buffer.alloc(32),
     before: new Map(),
   };
-  let files: readonly OverlayFile[] = [];
+  let read: RenderedFarm | undefined;
   const edit = fc.oneof(
     ...Object.entries(choices).map(([part, values]) => fc.tuple(fc.constant(part), fc.constantFrom(...values))),
   );
@@ -101,10 +101,13 @@ it('after any edits, the remembering reader has the files and faults of a fresh 
       return;
     }
     parts[part] = value;
-    const { changes, faults }: FarmChanges = deserialize(serialize(readChanges(request)));
-    files = runToCompletion(applyingChanges(files, changes));
+    const { changes, faults }: ChangesReading = deserialize(serialize(readChanges(request)));
+    read = runToCompletion(applyingChanges(read, changes));
+    // The remembered lines of users are not used for a file with this directive.
+    writeFileSync(join(directory, 'farm.yaml'), `%YAML 1.2\n---\n${readFileSync(join(directory, 'farm.yaml'))}`);
     const fresh = readFarm(request);
-    expect(JSON.stringify({ files, faults })).toBe(JSON.stringify({ files: fresh.files, faults: fresh.faults }));
+    expect(JSON.stringify([read.files, faults])).toBe(JSON.stringify([fresh.files, fresh.faults]));
+    expect(read.farm).toEqual(fresh.farm);
     request = { ...request, before: fresh.good };
   });
   await fc.assert(property, { endOnFailure: true });
@@ -114,19 +117,22 @@ it("a new password renders only that user's files again, sends only one, and lea
   using top = mkdtempDisposableSync(join(tmpdir(), 'farm-incremental-'));
   const directory = top.path;
   const options = { directory, builtinOverlays, key: Buffer.alloc(32), memory: new RenderMemory() };
-  const render = (hash: string): readonly OverlayFile[] => {
+  const render = (hash: string): RenderedFarm => {
     write(directory, { ...firstParts(), ann: `uid: 1001, password: "$6$salt$${hash}"` });
-    return renderFarmOverlay({ ...options, farm: loadFarm(directory), hostKey: () => ({ private: '', public: '' }) })
-      .files;
+    const farm = loadFarm(directory);
+    return { farm, files: renderFarmOverlay({ ...options, farm, hostKey: () => ({ private: '', public: '' }) }).files };
   };
   const before = render('first');
   const after = render('second');
-  const newIn = (files: readonly OverlayFile[]) =>
-    files.filter((file) => !before.includes(file)).map(({ path }) => path);
-  expect(newIn(after)).toEqual(['1001.user', '1001.user-privileged', 'ann.user', 'ann.user-privileged', 'of-ann']);
-  expect(newIn(runToCompletion(applyingChanges(before, fileChanges(before, after))))).toEqual(['ann.user-privileged']);
-  expect(newIn(runToCompletion(reusingFiles(before, after)))).toEqual(['ann.user-privileged']);
-  expect(overlayLayout(after)).toEqual(overlayLayout(before));
+  const newFiles = ({ files }: RenderedFarm) =>
+    files.filter((file) => !before.files.includes(file)).map(({ path }) => path);
+  expect(newFiles(after)).toEqual(['1001.user', '1001.user-privileged', 'ann.user', 'ann.user-privileged', 'of-ann']);
+  for (const steps of [applyingChanges(before, farmChanges(before, after)), reusing(before, after)]) {
+    const received = runToCompletion(steps);
+    expect(newFiles(received)).toEqual(['ann.user-privileged']);
+    expect(received.farm.users.filter((user) => !before.farm.users.includes(user))).toMatchObject([{ name: 'ann' }]);
+  }
+  expect(overlayLayout(after.files)).toEqual(overlayLayout(before.files));
 });
 
 const link = (path: string, target = ''): OverlayFile => ({
@@ -140,10 +146,11 @@ const link = (path: string, target = ''): OverlayFile => ({
 
 it('changes carry a long list in several chunks, and are refused for another list', () => {
   const files = Array.from({ length: 600 }, (_, index) => link(String(index)));
-  const changes = fileChanges([], files);
-  expect([...applyingChanges([], changes)]).toHaveLength(3);
-  expect(runToCompletion(applyingChanges([], changes))).toEqual(files);
-  expect(() => runToCompletion(applyingChanges(files, changes))).toThrow('not of 600');
+  const farm = parseFarm('name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }', '/farm');
+  const changes = farmChanges(undefined, { farm, files });
+  expect([...applyingChanges(undefined, changes)]).toHaveLength(3);
+  expect(runToCompletion(applyingChanges(undefined, changes))).toEqual({ farm, files });
+  expect(() => runToCompletion(applyingChanges({ farm, files }, changes))).toThrow('not of 600');
 });
 
 it('the layout changes with a new directory, and with a file in the way of one', () => {

@@ -1,5 +1,5 @@
 // Sums up, for each node, all that its private tree is compared with. An edit that leaves a node's sum alone, such as
-// that of a quota or of another node's file, cannot begin or end a conflict there.
+// that of a password or of another node's file, cannot begin or end a conflict there.
 import { createHash } from 'node:crypto';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,6 +7,7 @@ import { unlessError } from '../../base/errors.ts';
 import { imagesDirectory } from '../../config/directory.ts';
 import { type Farm, type Node, tagClient } from '../../config/farm.ts';
 import type { Images } from '../../image-store/images.ts';
+import { isOwned } from '../../overlays/managed/owned-files.ts';
 import type { OverlayFile } from '../../vfs/graft.ts';
 import { fileStamp } from './stamps.ts';
 
@@ -30,13 +31,24 @@ function imageStamp(directory: string, name: string, images: Images): string {
   return sum([images.current(name), manifests]);
 }
 
+/** Returns the settings of a node on which its conflicts depend. */
+export function comparedSettings(farm: Farm, node: Node): unknown {
+  const { image, root, forget } = node.profile;
+  return [tagClient(farm, node), image, root, forget];
+}
+
+/** Leaves out the files that only the farm may write, such as those of accounts. The server corrects those instead. */
+export function comparedFiles(overlay: readonly OverlayFile[]): readonly OverlayFile[] {
+  return overlay.filter(({ path }) => !isOwned(path, true));
+}
+
 /** `overlay` includes the agent's files, so the stamps also change with farm itself. */
 export function baseStamps(farm: Farm, overlay: readonly OverlayFile[], images: Images): (node: Node) => string {
   const ownFiles = new Map<string | undefined, string[]>(farm.nodes.map(({ name }) => [name, []]));
   const commonFiles: string[] = [];
   // A file for one node creates the directories above it for all nodes.
   const plainPaths = new Set<string>();
-  for (const file of overlay) {
+  for (const file of comparedFiles(overlay)) {
     const own = ownFiles.get(hostTag.exec(file.path)?.[1]);
     (own ?? commonFiles).push(overlayFileSum(file));
     if (own !== undefined) plainPaths.add(file.path.replace(hostTag, ''));
@@ -44,9 +56,9 @@ export function baseStamps(farm: Farm, overlay: readonly OverlayFile[], images: 
   const common = sum([commonFiles, [...plainPaths].sort()]);
   const ofImages = new Map<string, string>();
   return (node) => {
-    const { image, root, forget } = node.profile;
+    const { image } = node.profile;
     const ofImage = ofImages.get(image) ?? imageStamp(farm.directory, image, images);
     ofImages.set(image, ofImage);
-    return sum([common, ownFiles.get(node.name), ofImage, tagClient(farm, node), root, forget]);
+    return sum([common, ownFiles.get(node.name), ofImage, comparedSettings(farm, node)]);
   };
 }

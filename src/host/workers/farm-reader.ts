@@ -1,7 +1,7 @@
 // Reads the farm for the server, in a worker process.
 //
 // Most of what a new process costs is loading its code, and rendering every account. So the process of a large farm
-// stays, with what it has rendered, and sends only the files that have changed. It reads all its inputs again each time.
+// stays, with what it has rendered, and sends only what has changed. It reads all its inputs again each time.
 // A small farm saves that memory: its process ends after each reading.
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -12,10 +12,9 @@ import { errorMessage, FarmError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
 import { runCooperatively } from '../../base/steps.ts';
-import { applyingChanges, reusingFiles } from '../../overlays/file-changes.ts';
+import { applyingChanges, type RenderedFarm, reusing } from '../../overlays/farm-changes.ts';
 import type { LiveFarm } from '../../overlays/live.ts';
-import type { FarmChanges, FarmReading, FarmReadRequest } from '../../overlays/reading.ts';
-import type { OverlayFile } from '../../vfs/graft.ts';
+import type { ChangesReading, FarmReading, FarmReadRequest } from '../../overlays/reading.ts';
 import { nodeProgram } from '../node-program.ts';
 import { program, resultOf, workerFlags } from './run-in-worker.ts';
 import { smallProcess } from './small-heap.ts';
@@ -29,8 +28,8 @@ const youngGenerationMiB = 8;
 const heapGrowthFlag = '--heap-growing-percent=70';
 
 class ReaderProcess {
-  /** The files of its last reading, to which its next changes refer. */
-  files: readonly OverlayFile[] = [];
+  /** Its last reading, to which its next changes refer. */
+  last: RenderedFarm | undefined;
   private readonly child: ChildProcess;
   /** Resolves to the reason when the process has ended, or could not start. */
   private readonly ended: Promise<Error>;
@@ -81,17 +80,21 @@ class ReaderProcess {
 export class FarmReader {
   private readonly turns = new SerialQueue();
   private process: ReaderProcess | undefined;
-  /** The files of the last reading. The next one has the same objects for the files that have not changed. */
-  private files: readonly OverlayFile[] = [];
+  /** The last reading. The next one has the same objects for the accounts and files that have not changed. */
+  private last: RenderedFarm | undefined;
   private isClosed = false;
 
   /** Starts the process of a large farm, so that the first edit is as quick as the others. */
   prepare({ published, request }: LiveFarm, log: Log): void {
-    this.files = published.overlay;
-    if (this.files.length < largeFarmFiles) return;
+    this.last = { farm: published.farm, files: published.overlay };
+    if (!this.isLarge) return;
     this.read({ ...request, keepsHistory: false }).catch((error: unknown) =>
       log('error', 'config.rejected', { error: errorMessage(error), kept: 'the last good configuration' }),
     );
+  }
+
+  private get isLarge(): boolean {
+    return (this.last?.files.length ?? 0) >= largeFarmFiles;
   }
 
   /** Throws as `readFarm`, and if the process fails. */
@@ -100,17 +103,18 @@ export class FarmReader {
       const worker = this.process?.isRunning === true ? this.process : new ReaderProcess();
       this.process = worker;
       try {
-        const { changes, ...reading } = resultOf<FarmChanges>(await worker.ask(request));
-        const files = await runCooperatively(applyingChanges(worker.files, changes));
-        this.files = await runCooperatively(reusingFiles(this.files, files));
-        worker.files = this.files;
-        return { ...reading, files: this.files };
+        const { changes, ...reading } = resultOf<ChangesReading>(await worker.ask(request));
+        const read = await runCooperatively(applyingChanges(worker.last, changes));
+        const { last } = this;
+        this.last = last === undefined || last === worker.last ? read : await runCooperatively(reusing(last, read));
+        worker.last = this.last;
+        return { ...reading, ...this.last };
       } catch (error) {
-        // After a refusal, both sides still have the same files. After any other failure, they may not.
+        // After a refusal, both sides still have the same reading. After any other failure, they may not.
         if (!(error instanceof FarmError)) worker.end();
         throw error;
       } finally {
-        if (this.isClosed || this.files.length < largeFarmFiles) worker.end();
+        if (this.isClosed || !this.isLarge) worker.end();
       }
     });
   }

@@ -68,10 +68,11 @@ export function rememberGivenLines(directory: string, overlay: readonly OverlayF
 function addLines(files: Map<string, readonly string[]>, overlay: readonly OverlayFile[]): boolean {
   let hasGrown = false;
   for (const { path: served, body } of overlay) {
-    if (!served.includes('$$') && !lineRules.has(served) && served !== farmKeysPath) continue;
+    const tagAt = served.indexOf('$$');
+    const plain = tagAt < 0 ? served : served.slice(0, tagAt);
+    if (body.kind !== 'bytes' || !(lineRules.has(plain) || plain === farmKeysPath)) continue;
     // Both files have the same keys, so one list serves for them.
     const path = served.replace(farmKeysPath, homeKeysPath);
-    if (body.kind !== 'bytes' || !lineRules.has(path.split('$$')[0] ?? '')) continue;
     const known = files.get(path) ?? [];
     const lines = new Set([...known, ...trimmedLines(body.bytes.toString('latin1'))]);
     hasGrown ||= lines.size > known.length;

@@ -54,7 +54,7 @@ export async function readNoticesAsync(farm: string, node: string): Promise<read
 
 function parseNotices(path: string, text: string | undefined): readonly Notice[] {
   try {
-    return readJson(text ?? '[]', readNoticeList);
+    return text === undefined ? [] : readJson(text, readNoticeList);
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
     return [{ message: `${path} is damaged`, hint: 'restart the node, and the server writes it again' }];

@@ -33,7 +33,7 @@ const ownedDirectories: readonly string[] = ['etc/farm', ...accountDirectories];
 
 /** `isOverlaid` says that an overlay has the file. */
 export function isOwned(path: string, isOverlaid: boolean): boolean {
-  return ownedFiles.includes(path) || (isOverlaid && ownedDirectories.includes(posix.dirname(path)));
+  return ownedFiles.includes(path) || (isOverlaid && ownedDirectories.includes(path.slice(0, path.lastIndexOf('/'))));
 }
 
 type Accounts = Pick<Farm, 'directory' | 'users' | 'groups'>;

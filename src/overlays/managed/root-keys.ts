@@ -38,7 +38,7 @@ export function withText(file: OverlayFile, text: string): OverlayFile {
 
 /** Returns true for a version of authorized_keys in a tagged directory. */
 function isInTaggedDirectory(file: OverlayFile): boolean {
-  if (!file.path.includes('$$') || isHomeKeys(file)) return false;
+  if (!file.path.startsWith('root') || !file.path.includes('$$') || isHomeKeys(file)) return false;
   return file.path.replace(/\$\$[^$/]*\$\$(?=\/|$)/g, '') === homeKeysPath;
 }
 

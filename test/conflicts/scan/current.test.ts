@@ -95,6 +95,18 @@ it('opens no tree after an edit that changes no base, and keeps the conflicts', 
   expect((await scan({ rescan: 'all' })).opened).toEqual(['n1', 'n2']);
 });
 
+it("opens no tree after a change of an account's file, which can be in no conflict", async () => {
+  overlay('etc/userdb/ann.user', 'first\n');
+  await withMotd('n1', (tree) => {
+    const userdb = tree.lookup(tree.lookup(tree.root, 'etc'), 'userdb');
+    return tree.write(tree.lookup(userdb, 'ann.user'), 0, Buffer.from('edited\n'));
+  });
+  await scan({ rescan: 'all' });
+  overlay('etc/userdb/ann.user', 'second\n');
+  expect(await scan()).toEqual({ opened: [], inConflict: '' });
+  expect((await scan({ rescan: 'all' })).inConflict).toBe('');
+});
+
 it("opens only a node's own tree when its overlay file, its tags or its kind of root change", async () => {
   overlay('etc/motd$$HOST=n2$$', 'for n2\n');
   overlay('etc/motd$$GROUP=gpu$$', 'for GPUs\n');
