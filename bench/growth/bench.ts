@@ -8,18 +8,18 @@ import { nodesKey } from '../../src/overlays/values.ts';
 import { command, sharedImages, top } from '../../test/support/farm-under-test.ts';
 import { makeImage } from '../../test/support/made-image.ts';
 import { medianAndRange } from '../support/median.ts';
-import { Follower } from './follower.ts';
-import { ServedFarm, serverAddress, sum, upTo } from './served-farm.ts';
+import { Follower, type ListedNode } from './follower.ts';
+import { type Row, ServedFarm, serverAddress, sum, upTo } from './served-farm.ts';
+import { addYearsOfUse, survey } from './survey.ts';
 
 interface Options {
   readonly sizes: readonly number[];
   readonly followers: number;
   readonly rounds: number;
   readonly isTiny: boolean;
+  readonly parts: readonly string[];
   readonly against: string | undefined;
 }
-
-type Row = (what: string, values: readonly number[], decimals?: number) => void;
 
 const usersPerNode = 10;
 const usersPerClass = 25;
@@ -88,28 +88,53 @@ async function measureEdits(farm: ServedFarm, logins: readonly string[], rounds:
   row("the server's memory after these edits, MB", [farm.megabytes()], 0);
 }
 
-async function measureFollowers(farm: ServedFarm, count: number, row: Row): Promise<void> {
-  const { output, seconds } = farm.run('node', 'list', '--json');
-  row('`farm node list`, s', [seconds]);
-  const nodes: readonly { readonly address: string }[] = JSON.parse(output);
+async function measureFollowers(
+  farm: ServedFarm,
+  nodes: readonly ListedNode[],
+  login: string,
+  row: Row,
+): Promise<void> {
   const key = nodesKey(readKey(farm.directory));
-  const followers = nodes.slice(0, count).map(({ address }) => new Follower(address, key, farm.version));
-  const update = (some: readonly Follower[], hash?: string) =>
-    farm.costOf(async () => {
-      for (const follower of some) {
-        const files = await follower.update();
-        if (hash !== undefined && !files.join().includes(hash)) throw new Error('a node has missed the new password');
-      }
-    });
-  await update(followers);
+  const followers = nodes.map((node) => new Follower(node, key, farm.version));
+  const measure = async (what: string, act: (follower: Follower) => Promise<void>): Promise<void> => {
+    const costOf = (some: readonly Follower[]) =>
+      farm.costOf(async () => {
+        for (const follower of some) await act(follower);
+      });
+    for (const follower of followers) follower.bytes = 0;
+    const first = await costOf(followers.slice(0, 1));
+    row(`${followers.length} roots in memory ${what}, s`, [first + (await costOf(followers.slice(1)))]);
+    row('of that, for the first node, s', [first]);
+    row('sent to each of them, kB', [sum(followers.map(({ bytes }) => bytes)) / followers.length / 1000], 1);
+  };
+  // Older builds have no compressed archive.
+  const file = farm.isThisBuild ? 'overlay.tar.gz' : 'overlay.tar';
+  await measure(`get ${file}`, (follower) => follower.boot(file));
+  const indexes = (await followers[0]?.indexes()) ?? new Map();
   const hash = newHash();
   await edit(farm, withPassword(hash));
-  for (const follower of followers) follower.bytes = 0;
-  const first = await update(followers.slice(0, 1), hash);
-  const others = await update(followers.slice(1), hash);
-  row(`${followers.length} roots in memory get a new password, s`, [first + others]);
-  row('of that, for the first node, s', [first]);
-  row('sent to each of them, kB', [sum(followers.map(({ bytes }) => bytes)) / followers.length / 1000], 1);
+  await measure('get a new password', async (follower) => {
+    const files = await follower.update(indexes, `etc/userdb/${login}.user-privileged`);
+    if (!files.join().includes(hash)) throw new Error('a node has missed the new password');
+  });
+}
+
+async function measureFarm(farm: ServedFarm, { followers, rounds, parts }: Options, row: Row): Promise<void> {
+  const logins = fill(farm, farm.size, row);
+  const nodes: readonly ListedNode[] = JSON.parse(farm.run('node', 'list', '--json').output);
+  if (parts.includes('edits')) {
+    await farm.serve();
+    row("the server's start, s", [farm.cpuSeconds()]);
+    await measureEdits(farm, logins, rounds, row);
+    await measureFollowers(farm, nodes.slice(0, followers), logins[0] ?? '', row);
+    await farm.stop();
+  }
+  if (!parts.includes('survey')) return;
+  await addYearsOfUse(farm, nodes);
+  await farm.serve();
+  const reloads = await repeated(rounds, () => edit(farm, withPassword(newHash())));
+  row('after years of use, the reload after a new password, s', reloads);
+  await survey(farm, logins, row);
 }
 
 function makeNetwork(): void {
@@ -123,7 +148,8 @@ function makeNetwork(): void {
   execFileSync('ip', ['-batch', '-'], { input: commands.join('\n') });
 }
 
-export async function bench({ sizes, followers, rounds, isTiny, against }: Options): Promise<void> {
+export async function bench(options: Options): Promise<void> {
+  const { sizes, isTiny, against } = options;
   // The image is copied by hard links, so the farms are on its disk.
   using work = mkdtempDisposableSync(join(top, '.farm', 'growth-'));
   const images = isTiny ? join(work.path, 'images') : sharedImages;
@@ -136,12 +162,8 @@ export async function bench({ sizes, followers, rounds, isTiny, against }: Optio
         console.log(`| ${nodes} | ${name} | ${what} | ${medianAndRange(values, decimals)} |`);
       const own = join(program, '../../.farm/images/debian-13');
       const image = !isTiny && existsSync(join(own, 'current')) ? own : join(images, 'debian-13');
-      await using farm = new ServedFarm(program, join(work.path, `${name}-${nodes}`), image);
-      const logins = fill(farm, nodes, row);
-      await farm.serve();
-      row("the server's start, s", [farm.cpuSeconds()]);
-      await measureEdits(farm, logins, rounds, row);
-      await measureFollowers(farm, followers, row);
+      await using farm = new ServedFarm(program, join(work.path, `${name}-${nodes}`), image, nodes);
+      await measureFarm(farm, options, row);
     }
   }
 }

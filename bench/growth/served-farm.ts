@@ -1,16 +1,21 @@
 // Makes a farm of a given size with one build of farm, serves it, and reads the CPU time that this costs.
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
+import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs';
+import { type RequestOptions, request } from 'node:http';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { buffer } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 import { unlessError } from '../../src/base/errors.ts';
+import { command } from '../../test/support/farm-under-test.ts';
 
 export const serverAddress = '10.77.0.1';
 
-/** The server's slowest poll comes every 2 s, and an idle server uses less than this in between. */
-const quiet = { ms: 2500, cpuSeconds: 0.025 };
+/** The server's slowest poll comes every 2 s. In between, an idle server uses less than this, and so much for each node. */
+const quiet = { ms: 2500, cpuSeconds: 0.025, cpuSecondsPerNode: 0.0001 };
+
+export type Row = (what: string, values: readonly number[], decimals?: number) => void;
 
 export const upTo = (count: number): readonly number[] => Array.from({ length: count }, (_, index) => index + 1);
 export const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
@@ -23,15 +28,26 @@ function statOf(pid: string | number): readonly string[] {
 
 const secondsAt = (stat: readonly string[], at: number): number => (Number(stat[at]) + Number(stat[at + 1])) / 100;
 
+/** Returns the body of the response. Throws unless its status is 200. */
+export async function askServer(options: RequestOptions, body?: string): Promise<Buffer> {
+  const [response] = await once(request({ host: serverAddress, agent: false, ...options }).end(body), 'response');
+  const bytes = await buffer(response);
+  if (response.statusCode !== 200) throw new Error(`${options.path}: ${response.statusCode} ${bytes}`);
+  return bytes;
+}
+
 export class ServedFarm {
   readonly directory: string;
   /** The current version of the image, with the image's name. */
   readonly version: string;
+  /** The number of nodes. */
+  readonly size: number;
   private readonly program: string;
   private server: ChildProcess | undefined;
   private readonly events: string[] = [];
 
-  constructor(program: string, directory: string, image: string) {
+  constructor(program: string, directory: string, image: string, size: number) {
+    this.size = size;
     this.program = program;
     this.directory = directory;
     const network = ['--interface', 'lan0', '--address', `${serverAddress}/16`, '--range', '10.77.1.1-10.77.99.250'];
@@ -42,12 +58,21 @@ export class ServedFarm {
     this.version = `debian-13/${readlinkSync(join(image, 'current'))}`;
   }
 
-  /** Runs a command, and returns its output and its CPU time in seconds. */
+  /** Runs a command, and returns its output and its CPU time in seconds. Its status 1 is an answer, and no failure. */
   run(...words: readonly string[]): { readonly output: string; readonly seconds: number } {
     const before = secondsAt(statOf('self'), 13);
     const options = { stdio: 'pipe', encoding: 'utf8', maxBuffer: 1 << 28 } as const;
-    const output = execFileSync(process.execPath, [this.program, '-C', this.directory, ...words], options);
-    return { output, seconds: secondsAt(statOf('self'), 13) - before };
+    const { status, stdout, stderr } = spawnSync(
+      process.execPath,
+      [this.program, '-C', this.directory, ...words],
+      options,
+    );
+    if (status !== 0 && status !== 1) throw new Error(`farm ${words.join(' ')} has failed: ${stderr}`);
+    return { output: stdout, seconds: secondsAt(statOf('self'), 13) - before };
+  }
+
+  get isThisBuild(): boolean {
+    return this.program === command;
   }
 
   get text(): string {
@@ -62,6 +87,7 @@ export class ServedFarm {
     const words = [this.program, '-C', this.directory, 'serve', '--log-format', 'json'];
     const server = spawn(process.execPath, words, { stdio: ['ignore', 'pipe', 'inherit'] });
     this.server = server;
+    this.events.length = 0;
     createInterface({ input: server.stdout }).on('line', (line) => {
       const { level, event } = JSON.parse(line);
       if (level === 'error') console.error(line);
@@ -105,11 +131,16 @@ export class ServedFarm {
       const before = this.cpuSeconds();
       await delay(quiet.ms);
       const isWorking = this.family().some((pid) => statOf(pid)[0] !== 'S');
-      if (!isWorking && this.cpuSeconds() - before < quiet.cpuSeconds) return before;
+      if (!isWorking && this.cpuSeconds() - before < quiet.cpuSeconds + this.size * quiet.cpuSecondsPerNode)
+        return before;
     }
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
+  async stop(): Promise<void> {
     if (this.server?.kill() === true) await once(this.server, 'exit');
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
   }
 }
