@@ -74,8 +74,16 @@ export type Audience =
   /** Depends on the requesting user. */
   | { readonly kind: 'users' };
 
+function withFirstAccounts(context: RenderContext): RenderContext {
+  const { users = [], groups = [], memberships = [] } = context;
+  return { ...context, users: users.slice(0, 1), groups: groups.slice(0, 1), memberships: memberships.slice(0, 1) };
+}
+
 /** Returns the nodes matching a template's tags. A more specific version may still win. */
 export function audience(source: OverlaySource, farm: Farm, context: RenderContext): Audience {
+  // One file without a tag decides, so the template need not be rendered for thousands of accounts.
+  if (!source.path.includes('$$') && renderOverlay([source], withFirstAccounts(context)).length > 0)
+    return { kind: 'all' };
   const tagsOf = renderOverlay([source], context).map(({ path }) =>
     path.split('/').flatMap((part) => parseTaggedName(part)?.tag ?? []),
   );

@@ -3,6 +3,7 @@ import { loadFarm } from '../../config/config.ts';
 import { overlayDirectory } from '../../config/directory.ts';
 import { readKey } from '../../config/edit/key-file.ts';
 import { foldNames } from '../../config/host-range.ts';
+import { hostKeys } from '../../overlays/host-keys.ts';
 import {
   type Audience,
   audience,
@@ -35,7 +36,8 @@ function overlayList(): Command {
     .action((options: JsonOption, command: Command) => {
       const directory = farmDirectory(command);
       const farm = loadFarm(directory);
-      const context = templateValues(farm, readKey(directory), effectiveMap(farm, directory).text);
+      const key = readKey(directory);
+      const context = templateValues(farm, key, effectiveMap(farm, directory).text, hostKeys(directory, key).of);
       const rows = overlayTemplates(builtinOverlays, overlayDirectory(directory)).map((template) => {
         const source = effectiveSource(template);
         return {

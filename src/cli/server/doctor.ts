@@ -67,8 +67,10 @@ export function doctorCommand(features: readonly Feature[]): Command {
       }
       const trial = trialOverlay(farm, directory, builtinOverlays);
       const names = [...new Set(bootingProfiles(farm).map(({ image }) => image))];
-      const { damaged, misplaced, outdated } = imageFaults({ directory, names, overlay: trial.files });
       const status = await fetchStatus(directory);
+      // A running server has already placed the files in the images, which takes seconds in a large farm.
+      const overlay = status.faults === undefined ? trial.files : [];
+      const { damaged, misplaced, outdated } = imageFaults({ directory, names, overlay });
       const { faults = [...trial.faults, ...misplaced] } = status;
       const facts = {
         ...(await gatherFacts(farm, status, process.getuid?.() === 0, {
