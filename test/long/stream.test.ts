@@ -87,6 +87,8 @@ it('a PC reads right bytes while one PC loses its power, another lies, and the s
   // The liar has no root for a moment, so its files must be cached.
   const cache = "cat /usr/bin/perl /usr/lib/*/libc.so.6 $(find /usr/lib/*/perl-base -name '*.so') >/dev/null";
   await onConsole(lab, 'n2', `${cache}; perl /root/liar.pl $(pgrep -x farm-pack) $(pgrep -x farm-keeper) >/dev/null`);
+  const findWait = "dmesg | grep 'reads wait'";
+  await onConsole(lab, 'n1', `${findWait} || true`); // so that it needs no server later
   const before = await megabytes('n1');
   await Promise.all(names.map((name) => onConsole(lab, name, `(${command}) >/run/sum 2>&1 &`)));
   await vi.waitFor(async () => {
@@ -95,7 +97,7 @@ it('a PC reads right bytes while one PC loses its power, another lies, and the s
   }, 300_000);
   await lab.power('n3', 'off');
   await lab.killServe('SIGKILL');
-  await vi.waitFor(() => onConsole(lab, 'n1', "dmesg | grep 'reads wait'"), 120_000);
+  await vi.waitFor(() => onConsole(lab, 'n1', findWait), 120_000);
   expect(await onConsole(lab, 'n1', 'test -s /run/sum || echo reading')).toBe('reading');
   await lab.restartServe();
   for (const name of ['n1', 'n2']) expect(await onConsole(lab, name, 'wait; cat /run/sum', 900)).toContain(sum);
@@ -122,7 +124,8 @@ it('the root outlasts an exhausted memory and a full /var/tmp', async () => {
   const [command, sum] = sumOf('usr/lib/x86_64-linux-gnu');
   const processes = "pgrep -f '^@.*farm-pack'";
   const before = await onConsole(lab, 'n1', processes);
-  const exhaust = 'cat /dev/zero >/var/tmp/full; choom -n 1000 tail /dev/zero; echo written >/etc/mark; cat /etc/mark';
+  const exhaust =
+    'cat /dev/zero >/var/tmp/full; systemd-run --wait -q tail /dev/zero; echo written >/etc/mark; cat /etc/mark';
   const said = await onConsole(lab, 'n1', `(${command}) >/run/sum & ${exhaust}; wait; cat /run/sum`, 900);
   expect(said).toContain('written');
   expect(said).toContain(sum);

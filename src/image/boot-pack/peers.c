@@ -109,7 +109,7 @@ static void pause_peer(struct peer *peer) {
 }
 
 static void avoid(struct peer *peer, const char *reason) {
-  if (!peer->is_avoided) say("avoiding the peer %s: %s", inet_ntoa((struct in_addr){peer->address}), reason);
+  say("avoiding the peer %s: %s", inet_ntoa((struct in_addr){peer->address}), reason);
   peer->is_avoided = true;
   pause_peer(peer);
   withdraw_requests(&peer->exchange);
