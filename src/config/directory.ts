@@ -156,6 +156,11 @@ export function nfsRelay(farm: string, index: number): string {
   return join(stateDirectory(farm), `nfs-${index}.sock`);
 }
 
+/** The quotas and reserves that an NFS process has found full, read after a restart. */
+export function nfsFullLimits(farm: string, index: number): string {
+  return join(stateDirectory(farm), `nfs-${index}.full`);
+}
+
 /** An NFS process's log of recent namespace changes, read after a restart. */
 export function nfsDoneCalls(farm: string, index: number): string {
   return join(stateDirectory(farm), `nfs-${index}.done`);

@@ -23,7 +23,7 @@ import { makeOwnedDirectory } from '../base/files/owner.ts';
 import type { Log } from '../base/log.ts';
 import { type DiskWait, runCooperatively } from '../base/steps.ts';
 import { imagesDirectory, privateDirectory, stateDirectory } from '../config/directory.ts';
-import type { Obstacle } from '../config/disks/obstacle.ts';
+import type { Obstacle, Refusal } from '../config/disks/obstacle.ts';
 import { type Farm, type Node, tagClient } from '../config/farm.ts';
 import { imageHistory } from '../image-store/image-history.ts';
 import type { Images, ImageVersion } from '../image-store/images.ts';
@@ -376,13 +376,24 @@ export class OpenViews {
 
   obstacles(): readonly Obstacle[] {
     const obstacles: Obstacle[] = [];
-    if (this.disk.isFull) obstacles.push(reserveObstacle('state', this.live.published.farm.reserve));
+    const bytes = this.disk.lackingBytes;
+    if (bytes !== undefined)
+      obstacles.push({ ...reserveObstacle('state', this.live.published.farm.reserve), refusal: { bytes } });
     for (const name of this.uncopied) if (this.live.published.byName.has(name)) obstacles.push(uncopiedObstacle(name));
-    for (const [name, { tree }] of this.open) {
+    for (const [name, { node, tree }] of this.open) {
       const full = tree.fullQuota;
-      if (full !== undefined) obstacles.push(nodeQuotaObstacle(name, full.part, full.limit));
+      if (full === undefined) continue;
+      const refusal = { bytes: full.refusedBytes, nodeId: node.id };
+      obstacles.push({ ...nodeQuotaObstacle(name, full.part, full.limit), refusal });
     }
     return obstacles;
+  }
+
+  /** Lets a node's quota, or else the disk's reserve, judge a refusal of an earlier process. It opens the node's tree. */
+  async recallRefusal(name: string | undefined, { bytes }: Refusal): Promise<void> {
+    if (name === undefined) return this.disk.recallRefusal(bytes);
+    await this.untilInPlace();
+    if (!this.isClosed) await this.withStore(name, async () => this.open.get(name)?.tree.recallRefusal(bytes));
   }
 
   /** Ends all work on the trees, which stay open until `close`. */

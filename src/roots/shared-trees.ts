@@ -10,7 +10,7 @@ import type { Log } from '../base/log.ts';
 import { runCooperatively } from '../base/steps.ts';
 import { sharedDirectory, sharedStateDirectory } from '../config/directory.ts';
 import { bareMountPoints, diskHolding, missingDisks, requireOwnDisks } from '../config/disks/missing.ts';
-import type { Obstacle } from '../config/disks/obstacle.ts';
+import type { Obstacle, Refusal } from '../config/disks/obstacle.ts';
 import { identityAt } from '../config/disks/records.ts';
 import { HeldDirectory } from '../config/disks/replaced/held-directory.ts';
 import { OutdatedError } from '../config/disks/replaced/outdated.ts';
@@ -195,13 +195,31 @@ export class SharedTrees {
 
   obstacles(): readonly Obstacle[] {
     const farm = this.current();
-    const ofLimits = [...this.open].flatMap(([path, { limits }]) => [
-      ...(limits.freeSpace?.isFull === true ? [reserveObstacle(sharedDirectory('', path), farm.reserve)] : []),
-      ...(limits.quotas?.fullUsers() ?? []).map(({ uid, quota }) => userQuotaObstacle(farm, path, uid, quota)),
-    ]);
+    const ofLimits = [...this.open].flatMap(([path, { limits }]) => {
+      const ofUsers = (limits.quotas?.fullUsers() ?? []).map(({ uid, quota, refusedBytes }) => ({
+        ...userQuotaObstacle(farm, path, uid, quota),
+        refusal: { bytes: refusedBytes, path, uid },
+      }));
+      const bytes = limits.freeSpace?.lackingBytes;
+      if (bytes === undefined) return ofUsers;
+      return [{ ...reserveObstacle(sharedDirectory('', path), farm.reserve), refusal: { bytes, path } }, ...ofUsers];
+    });
     const ofPlaces = this.isStateInPlace() ? [...this.places.values()].flatMap((place) => place.obstacles()) : [];
     const ofFailures = [...this.failed.values()].map(({ obstacle }) => obstacle);
     return [...this.async.obstacles(), ...ofPlaces, ...ofFailures, ...ofLimits];
+  }
+
+  /** Opens the path, so that its limits can judge a refusal of an earlier process. A failure to open it is an obstacle. */
+  async recallRefusal(path: string, { uid, bytes }: Refusal): Promise<void> {
+    const reopen = async (): Promise<void> => {
+      // A missing directory is made from the image of the first node that mounts it.
+      if (this.places.has(path) || !this.isStateInPlace() || !existsSync(sharedDirectory(this.farm, path))) return;
+      await this.openTree(path, () => undefined);
+    };
+    await Promise.allSettled([this.work.run(path, reopen)]);
+    const limits = this.open.get(path)?.limits;
+    if (uid === undefined) limits?.freeSpace?.recallRefusal(bytes);
+    else await limits?.quotas?.recallRefusal(uid, bytes);
   }
 
   /** Adds to a user's usage. A tree that is not open counts when it is opened. */

@@ -41,6 +41,7 @@ import type {
   ToProcess,
 } from './nfs-messages.ts';
 import { connectionLimits, openTransferBuffers } from './nfs-resources.ts';
+import { FullLimits } from './obstacles/full-limits.ts';
 import { reportObstacles } from './obstacles/process-obstacles.ts';
 
 function sendToParent(message: FromProcess): void {
@@ -165,9 +166,22 @@ async function start({
   });
   const relay = await startRelay(relays[index] ?? '', acceptor.answer, rpcErrorLogger('nfs', log));
   const lockServers: LockServer[] = [];
+  const fullLimits = new FullLimits({
+    live: farm,
+    views,
+    places,
+    index,
+    serves,
+    servesShared: index === sharedProcess,
+    log,
+  });
   const stopReports = reportObstacles(
     directory,
-    () => [...places.obstacles(), ...views.obstacles(), ...(locks === undefined ? [] : fenceObstacles(farm, locks))],
+    () => [
+      ...places.obstacles(),
+      ...fullLimits.update(views.obstacles()),
+      ...(locks === undefined ? [] : fenceObstacles(farm, locks)),
+    ],
     (obstacles) => sendToParent({ kind: 'obstacles', obstacles }),
     log,
   );
@@ -181,7 +195,7 @@ async function start({
     await places.recordReplacements();
     // Private trees have synced all that they have confirmed, and closing them would write into the new directory.
     await (places.isReplaced ? views.shared.close() : views.close());
-    await doneCalls.close();
+    await Promise.all([doneCalls.close(), fullLimits.saved]);
     // The socket tells the next server that this process may still write, so it closes last.
     relay.close();
   };

@@ -6,6 +6,17 @@ export interface ObstacleText {
   readonly hint: string;
 }
 
+/** The change that a limit has refused. Only that shows the limit to be full, so it is kept across a restart. */
+export interface Refusal {
+  readonly bytes: number;
+  /** Set for a node's quota. */
+  readonly nodeId?: number | undefined;
+  /** The shared path, if it is not a node's root. */
+  readonly path?: string | undefined;
+  /** Set for a user's quota. Without it and `nodeId`, the limit is the disk's reserve. */
+  readonly uid?: number | undefined;
+}
+
 export interface Obstacle extends ObstacleText {
   readonly check: 'accounts' | 'locks' | 'quota' | 'disks' | "nodes' files";
   /** The node's name is put before the message. Nodes with the same text are listed together. */
@@ -14,4 +25,5 @@ export interface Obstacle extends ObstacleText {
   readonly replaced?: string | undefined;
   /** Replaces a text that names a user, for readers who have not logged in. */
   readonly anonymous?: ObstacleText | undefined;
+  readonly refusal?: Refusal | undefined;
 }

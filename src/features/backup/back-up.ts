@@ -276,6 +276,7 @@ async function backUpState(options: BackupOptions, sources: Sources, tags: reado
       'conflicts*',
       'nfs-*.sock',
       'nfs-*.done',
+      'nfs-*.full*',
       'private/*/journal',
       'private/.wiped-*',
     ].map((path) => join(state, path)),

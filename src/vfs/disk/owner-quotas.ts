@@ -74,11 +74,18 @@ export class OwnerQuotas {
     throw new TreeError('DQUOT', `user ${uid} has reached the quota of ${quota} bytes`);
   }
 
+  /** Takes over a refusal of an earlier process, once the usage is known by which to judge it. */
+  async recallRefusal(uid: number, bytes: number): Promise<void> {
+    await this.counted;
+    this.refusedBytes.getOrInsert(uid, bytes);
+  }
+
   /** Returns the users who were refused a change and still have no room. */
-  fullUsers(): readonly { readonly uid: number; readonly quota: number }[] {
+  fullUsers(): readonly { readonly uid: number; readonly quota: number; readonly refusedBytes: number }[] {
     const full = [...this.refusedBytes].flatMap(([uid, bytes]) => {
       const quota = this.options.limits().get(uid);
-      if (quota !== undefined && !hasRoom(quota - (this.used.get(uid) ?? 0), bytes)) return { uid, quota };
+      if (quota !== undefined && !hasRoom(quota - (this.used.get(uid) ?? 0), bytes))
+        return { uid, quota, refusedBytes: bytes };
       this.refusedBytes.delete(uid);
       return [];
     });

@@ -171,12 +171,17 @@ export class LayeredTree extends LayeredReader implements Tree {
     this.disk.take(bytes + objects * objectBytes);
   }
 
+  /** Takes over a refusal of an earlier process. */
+  recallRefusal(bytes: number): void {
+    this.refusedBytes ||= bytes;
+  }
+
   /** The part of the node's quota that is full, with its limit. */
-  get fullQuota(): { readonly part: keyof Quota; readonly limit: number } | undefined {
+  get fullQuota(): { readonly part: keyof Quota; readonly limit: number; readonly refusedBytes: number } | undefined {
     const quota = this.quota();
     const part = fullPart(quota, this.store.usage, this.refusedBytes);
     if (part === undefined) this.refusedBytes = 0;
-    return part && { part, limit: quota[part] };
+    return part && { part, limit: quota[part], refusedBytes: this.refusedBytes };
   }
 
   /** Returns the private object, or its would-be copy-up, without recording anything. */

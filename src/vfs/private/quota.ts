@@ -63,12 +63,17 @@ export class DiskSpace {
     this.left -= bytes;
   }
 
-  /** True from a refusal until there is room again. */
-  get isFull(): boolean {
-    if (this.refusedBytes === undefined) return false;
+  /** Takes over a refusal of an earlier process. */
+  recallRefusal(bytes: number): void {
+    this.refusedBytes ??= bytes;
+  }
+
+  /** The size of the last refused change, until there is room again. */
+  get lackingBytes(): number | undefined {
+    if (this.refusedBytes === undefined) return undefined;
     // A disk that cannot be measured is failing, which its queue reports.
     if (examined(() => hasRoom(this.space.freeBytes, this.refusedBytes), true)) this.refusedBytes = undefined;
-    return this.refusedBytes !== undefined;
+    return this.refusedBytes;
   }
 }
 

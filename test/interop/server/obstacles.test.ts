@@ -63,9 +63,13 @@ it("a user's full quota names the user only to the administrator", async () => {
   await farm.expectNoProblems();
 });
 
-it('the reserve shows until space is freed', async () => {
+it('the reserve shows until space is freed, even if the server restarts', async () => {
   expect(await fill(farm.nfs, home)).toBe(NOSPC);
   await farm.problem(/^the disk with shared\/home is full up to its reserve of 20m/);
+  await farm.stop();
+  await farm.sh('sed -i "s/reserve: 20m/reserve: 21m/" lab/farm.yaml');
+  await farm.serve();
+  await farm.problem(/^the disk with shared\/home is full up to its reserve of 21m/);
   await farm.nfs.remove(home, 'large');
   await farm.expectNoProblems();
 });
