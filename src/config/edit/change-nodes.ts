@@ -2,14 +2,16 @@
 import { existsSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
+import { replaceFile } from '../../base/files/replace-file.ts';
 import { InvalidConfigError } from '../config.ts';
 import { backupHolder, privateDirectory, uploadDirectory } from '../directory.ts';
 import type { Farm, Node } from '../farm.ts';
+import { planName, readPlanText, withNewNames } from '../floor-plan.ts';
 import { expandNames, foldNames } from '../host-range.ts';
 import { ambiguousName } from '../warnings.ts';
 import { lockHolder } from './config-lock.ts';
 import { isServed } from './control-client.ts';
-import { type Approve, type EditedFarm, editFarm } from './edit-config.ts';
+import { type Approve, type Commit, type EditedFarm, editFarm } from './edit-config.ts';
 import { changeNodes, type NodeChange, removeNodes, renameNodes } from './nodes-text.ts';
 
 /** A node update: new values by key (undefined removes the key), and tags to add or remove. */
@@ -66,7 +68,7 @@ export async function deleteNodes(
 }
 
 /**
- * Renames nodes to `to` (`rack1n[1-20]`) and moves their data. Throws `node.names` on a count mismatch, `node.serving`
+ * Renames nodes to `to` (`rack1n[1-20]`) and moves their data and seats. Throws `node.names` on a count mismatch, `node.serving`
  * if the data is in use, and `node.kept` if the target exists.
  */
 export async function nameNodes(
@@ -78,7 +80,7 @@ export async function nameNodes(
 ): Promise<EditedFarm & { readonly names: ReadonlyMap<string, string> }> {
   const served = await isServed(directory);
   let names: ReadonlyMap<string, string> = new Map();
-  const edited = await edit(directory, dryRun, approve, (text, farm) => {
+  const rename = (text: string, farm: Farm): string => {
     const nodes = chosen(farm);
     const wanted = expandNames(to);
     if (wanted.length !== nodes.length) {
@@ -93,9 +95,18 @@ export async function nameNodes(
     names = new Map(nodes.map(({ name }, index) => [name, wanted[index] ?? name]));
     assertDataMovable(directory, names, served);
     return renameNodes(text, names);
-  });
+  };
+  const edited = await edit(directory, dryRun, approve, rename, (write) => renameSeats(directory, names, write));
   if (!dryRun) moveNodeData(directory, names);
   return { ...edited, names };
+}
+
+/** Calls `write`, which replaces farm.yaml, and puts the new names into room.txt. Throws `plan.unreadable` before that. */
+export function renameSeats(directory: string, names: ReadonlyMap<string, string>, write: () => void): void {
+  const before = names.size === 0 ? '' : readPlanText(directory);
+  write();
+  const after = withNewNames(before, names);
+  if (after !== before) replaceFile(join(directory, planName), after);
 }
 
 /** A node's private tree and upload directories. */
@@ -159,9 +170,10 @@ async function edit(
   dryRun: boolean,
   approve: Approve,
   change: (text: string, farm: Farm) => string,
+  commit?: Commit,
 ): Promise<EditedFarm> {
   try {
-    return await editFarm(directory, change, dryRun, approve);
+    return await editFarm(directory, change, dryRun, approve, commit);
   } catch (error) {
     if (!(error instanceof InvalidConfigError)) throw error;
     // Strip positions: they refer to text that was never written.

@@ -33,7 +33,7 @@ export async function editConfig(
   commit?: Commit,
 ): Promise<EditedConfig> {
   const change = (): EditedConfig => editLockedConfig(directory, edit, dryRun, commit);
-  return dryRun ? change() : underLock(lockPath(directory), change);
+  return dryRun ? change() : underConfigLock(directory, change);
 }
 
 /** An edit with the farm of `before`, since parsing thousands of nodes again would take seconds. */
@@ -50,6 +50,7 @@ export async function editFarm(
   edit: (text: string, farm: Farm) => string,
   dryRun: boolean,
   approve?: Approve,
+  commit?: Commit,
 ): Promise<EditedFarm> {
   const plan = (before: string): EditedFarm => {
     const previous = parseFarm(before, directory);
@@ -59,12 +60,13 @@ export async function editFarm(
   const planned = approve && applyPlan(directory, plan, true);
   if (planned !== undefined) await approve?.(planned);
   const change = (): EditedFarm =>
-    applyPlan(directory, (text) => (text === planned?.before ? planned : plan(text)), dryRun);
-  return dryRun ? change() : underLock(lockPath(directory), change);
+    applyPlan(directory, (text) => (text === planned?.before ? planned : plan(text)), dryRun, commit);
+  return dryRun ? change() : underConfigLock(directory, change);
 }
 
-function lockPath(directory: string): string {
-  return join(directory, `${configFile}.lock`);
+/** Runs `change` while nothing else edits farm.yaml. Throws `config.locked`. */
+export function underConfigLock<Result>(directory: string, change: () => Result | Promise<Result>): Promise<Result> {
+  return underLock(join(directory, `${configFile}.lock`), change);
 }
 
 /** Like `editConfig`, for a caller who holds the lock. */

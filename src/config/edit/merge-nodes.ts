@@ -3,7 +3,7 @@ import { FarmError } from '../../base/errors.ts';
 import type { Farm, Node } from '../farm.ts';
 import { type AddedNodes, addedNodes, insertPlanned, type Planned, planNodes } from './add-nodes.ts';
 import { type AppliedSettings, applyImportedSettings, nothingApplied } from './apply-imported-settings.ts';
-import { assertDataMovable, moveNodeData } from './change-nodes.ts';
+import { assertDataMovable, moveNodeData, renameSeats } from './change-nodes.ts';
 import { isServed } from './control-client.ts';
 import { type Displaced, nodesInTheWay, planDisplacement } from './displaced-nodes.ts';
 import { type Approve, editFarm } from './edit-config.ts';
@@ -51,7 +51,9 @@ export async function mergeNodes(
     applied = applyImportedSettings(insertPlanned(changedText(text, merge), merge.planned), directory, byName);
     return applied.text;
   };
-  const edited = await editFarm(directory, edit, dryRun, approve);
+  const edited = await editFarm(directory, edit, dryRun, approve, (write) =>
+    renameSeats(directory, newNames(merge.known), write),
+  );
   if (!dryRun) moveNodeData(directory, newNames(merge.known));
   const { changes, omissions, notes } = applied;
   const known = merge.known.map((node) => {

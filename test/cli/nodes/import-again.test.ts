@@ -62,13 +62,15 @@ describe('importing again', () => {
     expect(lab.nodes()).toEqual(['ada 01 10.0.0.1 left', 'bob 02 10.0.0.2', 'eve 03 10.0.9.1']);
   });
 
-  it('moves the files of nodes that swap names, except in a dry run', async () => {
+  it('moves the files and seats of nodes that swap names, except in a dry run', async () => {
     const [path] = ['ada', 'bob'].map((name) => lab.write(`state/private/${name}/journal`, name));
+    lab.write('room.txt', 'ada . bob # ada is loud\n');
     const list = table('bob,020000000001,,', 'ada,020000000002,,');
     await lab.take(list, '--dry-run');
     expect(readFileSync(path ?? '', 'utf8')).toBe('ada');
     expect(await lab.take(list)).toBe('ada: name ada -> bob\nbob: name bob -> ada\n');
     expect(readFileSync(path ?? '', 'utf8')).toBe('bob');
+    expect(readFileSync(lab.path('room.txt'), 'utf8')).toBe('bob  .    ada  # ada is loud\n');
   });
 
   it('does not rename a node whose files are in use by a running server', async () => {

@@ -1,0 +1,74 @@
+// Reads and writes the text of room.txt, a grid of node names that mirrors the room's layout.
+import { readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { FarmError } from '../base/errors.ts';
+import { byteLines, isUtf8Line, unicodeText } from '../base/files/encodings.ts';
+import { printable } from '../base/printable.ts';
+import { shellWord } from '../base/shell.ts';
+
+export const planName = 'room.txt';
+export const emptyCell = '.';
+const maxBytes = 1024 * 1024;
+
+export interface PlanLine {
+  /** The row's cells (node names or dots); undefined for a comment-only line. */
+  readonly cells: string[] | undefined;
+  readonly comment: string;
+}
+
+/** Returns '' if the farm has no plan. Throws `FarmError` `plan.unreadable`. */
+export function readPlanText(directory: string): string {
+  const file = join(directory, planName);
+  const stat = statSync(file, { throwIfNoEntry: false });
+  if (stat === undefined) return '';
+  if (!stat.isFile() || stat.size > maxBytes)
+    throw new FarmError('plan.unreadable', `${planName} is not a file of at most ${maxBytes} bytes`, `remove ${file}`);
+  const bytes = readFileSync(file);
+  const text = unicodeText(bytes);
+  if (text !== undefined) return text;
+  const lines = byteLines(bytes);
+  const index = lines.findIndex((line) => !isUtf8Line(line));
+  const shown = printable(lines[index] ?? '')
+    .replace(/\P{ASCII}/gu, '?')
+    .slice(0, 100);
+  const [path, copy] = [file, `${file}.new`].map(shellWord);
+  throw new FarmError(
+    'plan.unreadable',
+    `${planName} is not Unicode, so its encoding is ambiguous; line ${index + 1} is: ${shown}`,
+    `save it as UTF-8, or convert it from its encoding: iconv -f windows-1252 -t utf-8 ${path} > ${copy} && mv ${copy} ${path}`,
+  );
+}
+
+export function planLines(text: string): PlanLine[] {
+  const lines = text.replace(/^\uFEFF/, '').split(/\r\n|\r|\n/);
+  if (lines.at(-1) === '') lines.pop();
+  return lines.map((line) => {
+    const at = line.includes('#') ? line.indexOf('#') : line.length;
+    const cells = line.slice(0, at).match(/\S+/g) ?? [];
+    return { cells: cells.length === 0 && at < line.length ? undefined : [...cells], comment: line.slice(at) };
+  });
+}
+
+/** `names` maps old names to new ones. Returns the same text if the plan has none of them. */
+export function withNewNames(text: string, names: ReadonlyMap<string, string>): string {
+  const lines = planLines(text);
+  if (!lines.some(({ cells = [] }) => cells.some((name) => names.has(name)))) return text;
+  return planText(
+    lines.map(({ cells, comment }) => ({ cells: cells?.map((name) => names.get(name) ?? name), comment })),
+  );
+}
+
+/** Aligns the columns and trims trailing empty cells and rows. */
+export function planText(lines: PlanLine[]): string {
+  const rows = lines.map(({ cells = [] }) => cells);
+  for (const cells of rows) while (cells.at(-1) === emptyCell) cells.pop();
+  while (lines.at(-1)?.cells?.length === 0 && lines.at(-1)?.comment === '') lines.pop();
+  const width = rows.flat().reduce((widest, name) => Math.max(widest, name.length), 1);
+  return lines.map((line) => `${lineText(line, width)}\n`).join('');
+}
+
+function lineText({ cells, comment }: PlanLine, width: number): string {
+  if (cells === undefined) return comment;
+  const shown = cells.length === 0 ? [emptyCell] : cells;
+  return [...shown.map((cell) => cell.padEnd(width)), comment].join('  ').trimEnd();
+}
