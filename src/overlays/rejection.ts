@@ -1,4 +1,4 @@
-// Tells commands why the running server rejects farm.yaml. The reason can quote the file, so `/status` lacks it.
+// Tells commands why the running server rejects farm.yaml. The reason can quote the file, so it is not public.
 import { objectParser, optional, text } from '../base/json/schemas.ts';
 import { callServer, parseControlResponse } from '../config/edit/control-client.ts';
 

@@ -13,7 +13,7 @@ import type { Images } from '../image-store/images.ts';
 import type { BootVersions, VersionPolicy } from '../nodes/images/boot-versions.ts';
 import type { AddressFollower } from '../nodes/machines/address-follower.ts';
 import type { BootTracker } from '../nodes/machines/boot-tracker.ts';
-import type { FarmStatus } from '../nodes/machines/status.ts';
+import type { Activity, FarmStatus } from '../nodes/machines/status.ts';
 import type { LiveFarm } from '../overlays/live.ts';
 import type { RequestedHome } from '../users/homes.ts';
 import type { PageFeature } from '../web/api/operation.ts';
@@ -104,6 +104,8 @@ export interface FeatureService {
   obstacles?(): readonly Obstacle[];
   /** Adds to the server's status. */
   describe?(status: FarmStatus): FarmStatus;
+  /** Returns long work for the web UI, including the latest that has ended. */
+  activities?(status: FarmStatus): readonly Activity[];
   /** Closes what `open` has opened. It runs once no request can arrive, also if the server could not start. */
   close?(): Promise<void>;
   /** Overrides the version of its image that a node boots. */

@@ -38,6 +38,7 @@ import { RamRoots } from './ram-roots.ts';
 import { farmRoutes } from './routes.ts';
 import { ServerState, type StateOptions } from './server-state.ts';
 import { type ServiceContext, startTunnelHttp } from './services.ts';
+import { rejectionProblem, unbuiltImageProblems } from './setup-problems.ts';
 
 export interface WiringOptions extends StateOptions, Pick<ServerContext, 'options'> {
   /** The version of farm, which the status tells. */
@@ -135,8 +136,9 @@ export class Wiring {
     this.homeWatch = new HomeWatch(live, images, this.features, log, isReplaced);
     this.page = options.openPage({
       live,
-      status: () => this.status('anonymous'),
-      obstacles: () => this.obstacles.problems('administrator'),
+      status: (reader) => this.status(reader ?? 'anonymous'),
+      activities: (status) => this.features.flatMap((feature) => feature.activities?.(status) ?? []),
+      requestedActions: (node) => actions.requested(node),
       diskActivity: () => nodeServices.diskActivity(),
       reportOf: (node) => bootTracker.reportOf(node),
       ask: this.state.jobs().ask,
@@ -225,11 +227,13 @@ export class Wiring {
     const { live, images, bootVersions } = this.state;
     const reverting = this.revertingNodes();
     const staged = new Map<string, string | undefined>();
-    return withNextBoots(this.describedStatus(reader), live.published.byName, bootVersions, (node) => ({
+    const status = withNextBoots(this.describedStatus(reader), live.published.byName, bootVersions, (node) => ({
       action: this.bootAction(node),
       staged: staged.getOrInsertComputed(node.profile.image, (image) => images.staged(image)),
       hasWaitingRevert: reverting.has(node.name),
     }));
+    const unbuilt = unbuiltImageProblems(live, status.nodes);
+    return unbuilt.length === 0 ? status : { ...status, problems: [...(status.problems ?? []), ...unbuilt] };
   }
 
   private describedStatus(reader: Reader): FarmStatus {
@@ -243,6 +247,7 @@ export class Wiring {
     });
     const seen = { ...tracked, nodes };
     const problems = [
+      ...(live.rejection === undefined ? [] : [rejectionProblem(live.rejection, reader)]),
       ...this.obstacles.problems(reader),
       ...this.state.disrupted.problems(),
       ...outdatedAgentProblems(nodes, outdated.length > 0),

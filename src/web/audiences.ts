@@ -2,11 +2,12 @@
 
 import type { Clock } from '../base/clock.ts';
 import type { Log } from '../base/log.ts';
+import type { FarmStatus } from '../nodes/machines/status.ts';
 import type { PageParts } from './page-parts.ts';
 import type { PlanFile } from './plan-file.ts';
 import { findHolder, type PageRole } from './roles.ts';
 import type { DescribeAccount } from './room.ts';
-import { publicRoom, roomFiller, withObstacles } from './room.ts';
+import { roomFiller, statusRoom } from './room.ts';
 import type { Problem, RoomMaps } from './schemas.ts';
 import type { Login } from './tokens.ts';
 import { Watchers } from './watchers.ts';
@@ -36,33 +37,21 @@ export class Audiences {
   private readonly log: Log;
   private readonly clock: Clock;
 
-  constructor({
-    live,
-    status,
-    obstacles,
-    reportOf,
-    planFile,
-    roles,
-    describeAccount,
-    problems,
-    log,
-    clock,
-  }: AudienceParts) {
+  constructor(parts: AudienceParts) {
+    const { live, status, activities, planFile, roles, problems, log, clock } = parts;
     this.live = live;
     this.roles = roles;
     this.log = log;
     this.clock = clock;
-    let fill = roomFiller(live.published.farm, reportOf, describeAccount);
+    let fill = roomFiller(live.published.farm, clock.now(), parts);
     live.onPublish(({ farm }) => {
-      fill = roomFiller(farm, reportOf, describeAccount);
+      fill = roomFiller(farm, clock.now(), parts);
     });
-    this.everybody = this.audience(() => publicRoom(status(), clock.now()));
+    const roomOf = (shown: FarmStatus): RoomMaps => statusRoom(shown, activities(shown), clock.now());
+    this.everybody = this.audience(() => roomOf(status()));
     this.admins = this.audience(() => {
-      const { places, troubles } = planFile.read();
-      return fill(withObstacles(this.everybody.room(), obstacles()), {
-        places,
-        troubles: [...troubles, ...problems()],
-      });
+      const plan = planFile.read();
+      return fill(roomOf(status('administrator')), { ...plan, troubles: [...plan.troubles, ...problems()] });
     });
   }
 

@@ -61,6 +61,11 @@ export function openPage(parts: PageParts, options: PageOptions): Page {
   const { files: directory, manual, command, features, recentLog, log, clock } = options;
   const { live, status, reportOf } = parts;
   const planFile = new PlanFile(live);
+  let lastNodes = live.published.farm.nodes;
+  live.onPublish(({ farm }) => {
+    planFile.followRenames(lastNodes).catch((error) => log('error', 'page.failed', { reason: errorMessage(error) }));
+    lastNodes = farm.nodes;
+  });
   const roles = features.flatMap(({ role }) => role ?? []);
   const describeAccount: DescribeAccount = (user) =>
     Object.assign({}, ...features.map((feature) => feature.describeAccount?.(user)));

@@ -1,22 +1,22 @@
-// Caches room.txt until it or the farm changes, and saves positions set in the web UI.
-import { readFileSync, statSync } from 'node:fs';
+// Caches room.txt until it or the farm changes, saves positions set in the web UI, and follows renames by hand.
+import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage, FarmError } from '../base/errors.ts';
-import { byteLines, isUtf8Line, unicodeText } from '../base/files/encodings.ts';
-import { printable } from '../base/printable.ts';
 import { SerialQueue } from '../base/serial-queue.ts';
-import { shellWord } from '../base/shell.ts';
+import { underConfigLock } from '../config/edit/edit-config.ts';
+import type { Node } from '../config/farm.ts';
+import { planName, readPlanText, withNewNames } from '../config/floor-plan.ts';
 import { runInWorker } from '../host/workers/run-in-worker.ts';
+import { followRenames, identitiesOf } from '../nodes/machines/renames.ts';
 import type { FollowedFarm, Published } from '../overlays/live.ts';
-import { type Plan, planName, readPlan, withPlaces } from './plan.ts';
+import { type Plan, readPlan, withPlaces } from './plan.ts';
 import type { Place } from './schemas.ts';
-
-const maxBytes = 1024 * 1024;
 
 export class PlanFile {
   private readonly live: FollowedFarm;
   private readonly path: string;
   private readonly writes = new SerialQueue();
+  private readonly isNode = (name: string): boolean => this.live.published.byName.has(name);
   private last: { readonly stamp: string; readonly published: Published; readonly plan: Plan } | undefined;
 
   constructor(live: FollowedFarm) {
@@ -26,65 +26,48 @@ export class PlanFile {
 
   /** An unreadable file yields an empty plan with a warning. */
   read(): Plan {
-    const { published } = this.live;
+    const { directory, published } = this.live;
     try {
       const stat = statSync(this.path, { throwIfNoEntry: false });
       const stamp = `${stat?.ino} ${stat?.size} ${stat?.ctimeMs}`;
-      if (this.last?.stamp !== stamp || this.last.published !== published) {
-        this.last = { stamp, published, plan: readPlan(this.text(), (name) => published.byName.has(name)) };
-      }
+      if (this.last?.stamp !== stamp || this.last.published !== published)
+        this.last = { stamp, published, plan: readPlan(readPlanText(directory), this.isNode) };
       return this.last.plan;
     } catch (error) {
-      const hint = error instanceof FarmError ? error.hint : undefined;
-      return {
-        places: new Map(),
-        troubles: [
-          {
-            check: 'plan',
-            state: 'warn',
-            says: errorMessage(error),
-            remedy: hint ?? `correct ${this.path}, or remove it`,
-          },
-        ],
-      };
+      const remedy = (error instanceof FarmError ? error.hint : undefined) ?? `correct ${this.path}, or remove it`;
+      const troubles = [{ check: 'plan', state: 'warn', says: errorMessage(error), remedy }] as const;
+      return { places: new Map(), strayPlaces: new Map(), troubles };
     }
   }
 
-  /**
-   * Writes are serialized and run in a worker thread, since the sync can be slow. Throws `FarmError` `plan.taken`,
-   * `plan.unreadable`.
-   */
+  /** Throws `FarmError` `plan.taken`, `plan.unreadable` and `config.locked`. */
   place(moves: ReadonlyMap<string, Place>): Promise<void> {
-    return this.writes.run(() =>
-      runInWorker('replaceFile', {
-        path: this.path,
-        text: withPlaces(this.text(), moves, (name) => this.live.published.byName.has(name)),
-      }),
-    );
+    return this.edit((text) => withPlaces(text, moves, this.isNode));
   }
 
-  private text(): string {
-    const stat = statSync(this.path, { throwIfNoEntry: false });
-    if (stat === undefined) return '';
-    if (!stat.isFile() || stat.size > maxBytes)
-      throw new FarmError(
-        'plan.unreadable',
-        `${planName} is not a file of at most ${maxBytes} bytes`,
-        `remove ${this.path}`,
-      );
-    const bytes = readFileSync(this.path);
-    const text = unicodeText(bytes);
-    if (text !== undefined) return text;
-    const lines = byteLines(bytes);
-    const index = lines.findIndex((line) => !isUtf8Line(line));
-    const shown = printable(lines[index] ?? '')
-      .replace(/\P{ASCII}/gu, '?')
-      .slice(0, 100);
-    const [path, copy] = [this.path, `${this.path}.new`].map(shellWord);
-    throw new FarmError(
-      'plan.unreadable',
-      `${planName} is not Unicode, so its encoding is ambiguous; line ${index + 1} is: ${shown}`,
-      `save it as UTF-8, or convert it from its encoding: iconv -f windows-1252 -t utf-8 ${path} > ${copy} && mv ${copy} ${path}`,
+  /**
+   * Gives the seat of a name that farm.yaml has lost to the new name of its machine, unless that has a seat. `before` has
+   * the nodes of the last farm.yaml. Commands rename the seats themselves, which leaves nothing to do here.
+   */
+  async followRenames(before: readonly Node[]): Promise<void> {
+    if (before.every(({ name }) => this.isNode(name)) || this.read().strayPlaces.size === 0) return;
+    const newName = followRenames(identitiesOf(before), identitiesOf(this.live.published.farm.nodes));
+    await this.edit((text) => {
+      const { places, strayPlaces } = readPlan(text, this.isNode);
+      const renames = [...strayPlaces.keys()].map((name) => [name, newName(name) ?? name] as const);
+      return withNewNames(text, new Map(renames.filter(([, name]) => this.isNode(name) && !places.has(name))));
+    });
+  }
+
+  /** Commands change the plan under the same lock. The write runs in a worker thread, since the sync can be slow. */
+  private edit(change: (text: string) => string): Promise<void> {
+    const { directory } = this.live;
+    return this.writes.run(() =>
+      underConfigLock(directory, async () => {
+        const before = readPlanText(directory);
+        const text = change(before);
+        if (text !== before) await runInWorker('replaceFile', { path: this.path, text });
+      }),
     );
   }
 }

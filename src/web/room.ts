@@ -2,34 +2,47 @@
 
 import { flagNames } from '../cluster/entry.ts';
 import type { AgentReport } from '../cluster/messages/server/report.ts';
+import { configFile } from '../config/directory.ts';
 import type { Farm, Node } from '../config/farm.ts';
 import type { UserAccount } from '../config/users/accounts.ts';
 import { conflictFindings } from '../conflicts/findings.ts';
 import { noConflicts } from '../conflicts/summary.ts';
-import { type Finding, findingJson } from '../doctor/finding.ts';
-import { nodeFindings, overlayFindings, problemFinding } from '../doctor/nodes/problems.ts';
-import { type FarmStatus, isReporting, type StatusProblem } from '../nodes/machines/status.ts';
+import { findingJson } from '../doctor/finding.ts';
+import { isStuck } from '../doctor/nodes/problems.ts';
+import { statusFindings } from '../doctor/status-findings.ts';
+import { type Activity, type FarmStatus, isReporting } from '../nodes/machines/status.ts';
 import { isAway } from '../nodes/machines/status-progress.ts';
 import type { NodeStatus } from '../nodes/machines/status-response.ts';
+import { describeUses, usesOf } from '../nodes/machines/use.ts';
 import { missingSettings } from '../power/controller.ts';
+import type { PageParts } from './page-parts.ts';
 import type { Plan } from './plan.ts';
 import type { Account, Job, Machine, Problem, Room, RoomMaps, Use } from './schemas.ts';
 
-/** The anonymous view, which exposes nothing beyond /status. */
-export function publicRoom(status: FarmStatus, now: number): RoomMaps {
+/** Returns the parts of the room that follow from the status, and so are as public as that is. */
+export function statusRoom(status: FarmStatus, activities: readonly Activity[], now: number): RoomMaps {
+  const activityMap = (ended: boolean) =>
+    new Map(activities.flatMap(({ message, isOver, ...rest }) => (isOver === ended ? [[message, rest]] : [])));
   return {
     machines: new Map(status.nodes.map((node) => [node.name, machineOf(node, now)])),
     strangers: new Map(status.unknown.map(({ mac, detail, lastSeen }) => [mac, { detail, lastSeen }])),
     troubles: new Map(byMessage(findProblems(status, now))),
-    activities: new Map(status.activities?.map((message) => [message, {}])),
+    activities: activityMap(false),
+    results: activityMap(true),
     places: new Map(),
+    strayPlaces: new Map(),
     uses: new Map(),
     jobs: new Map(),
+    files: new Map(),
   };
 }
 
 /** Returns what features add to the login and name of a user at a machine. */
 export type DescribeAccount = (user: UserAccount) => Partial<Account>;
+
+interface FillerParts extends Pick<PageParts, 'reportOf' | 'requestedActions'> {
+  readonly describeAccount: DescribeAccount;
+}
 
 /** Room data derived from one node's report. */
 interface ReportView {
@@ -38,13 +51,13 @@ interface ReportView {
 }
 
 /**
- * Returns a function that adds the data requiring a login: positions, users and jobs. Items are cached per report, so
+ * Returns a function that adds the data requiring a login: positions, users and jobs. Jobs are cached per report, so
  * diffing them is an identity check.
  */
 export function roomFiller(
   { nodes, users }: Pick<Farm, 'nodes' | 'users'>,
-  reportOf: (node: string) => AgentReport | undefined,
-  describeAccount: DescribeAccount,
+  loadedAt: number,
+  { reportOf, requestedActions, describeAccount }: FillerParts,
 ) {
   const names = new Map(nodes.map(({ id, name }) => [id, name]));
   const byUid = new Map(users.map((user) => [user.uid, user]));
@@ -54,6 +67,7 @@ export function roomFiller(
     const user = byUid.get(uid);
     return { login: userOf(uid), fullName: user?.fullName, ...(user && describeAccount(user)) };
   };
+  const files = new Map([[configFile, { loadedAt }]]);
   const cache = new WeakMap<AgentReport | Node, ReportView>();
 
   function viewOfReport(
@@ -88,55 +102,57 @@ export function roomFiller(
     };
   }
 
-  return (open: RoomMaps, { places, troubles }: Plan): RoomMaps => {
+  return (open: RoomMaps, { places, strayPlaces, troubles }: Plan): RoomMaps => {
     const uses = new Map<string, Use>();
     const jobs = new Map<string, Job>();
     for (const node of nodes) {
       const report = isReporting(open.machines.get(node.name)) ? reportOf(node.name) : undefined;
       const view = cache.get(report ?? node) ?? viewOfReport(node, report);
       cache.set(report ?? node, view);
-      uses.set(node.name, view.use);
+      const { standing = node.profile.boot, once } = requestedActions(node.name);
+      uses.set(node.name, { ...view.use, boot: { every: standing, once } });
       for (const [id, job] of view.jobs) jobs.set(id, job);
     }
-    return { ...open, troubles: new Map([...open.troubles, ...byMessage(troubles)]), places, uses, jobs };
+    const allTroubles = new Map([...open.troubles, ...byMessage(troubles)]);
+    return { ...open, troubles: allTroubles, places, strayPlaces, uses, jobs, files };
   };
 }
 
 /** Converts the room model to the API's JSON format. */
 export function roomJson(room: RoomMaps): Room {
-  const { machines, strangers: unknownMachines, troubles, activities, places, uses, jobs } = room;
+  const {
+    machines,
+    strangers: unknownMachines,
+    troubles,
+    activities,
+    results,
+    places,
+    strayPlaces,
+    uses,
+    jobs,
+    files,
+  } = room;
   const plain = Object.fromEntries;
   return {
     machines: plain(machines),
     strangers: plain(unknownMachines),
     troubles: plain(troubles),
     activities: plain(activities),
+    results: plain(results),
     places: plain(places),
+    strayPlaces: plain(strayPlaces),
     uses: plain(uses),
     jobs: plain(jobs),
+    files: plain(files),
   };
 }
 
-export function findProblems(
-  { nodes, faults = [], damagedImages = [], problems = [], conflicts = noConflicts }: FarmStatus,
-  now: number,
-): readonly Problem[] {
-  const findings: readonly Finding[] = [
-    ...damagedImages.map(
-      ({ image, error, hint }): Finding => ({ check: `image ${image}`, state: 'bad', message: error, hint }),
-    ),
-    ...nodeFindings(nodes, now),
-    ...overlayFindings(faults),
-    ...conflictFindings(conflicts),
-    ...problems.map(problemFinding),
-  ];
-  return findings.map(findingJson);
-}
-
-/** Replaces the anonymous form of these problems. */
-export function withObstacles(room: RoomMaps, obstacles: readonly StatusProblem[]): RoomMaps {
-  const others = [...room.troubles].filter(([, { check }]) => !obstacles.some((each) => each.check === check));
-  return { ...room, troubles: new Map([...byMessage(obstacles.map(problemFinding).map(findingJson)), ...others]) };
+export function findProblems(status: FarmStatus, now: number): readonly Problem[] {
+  const problems = statusFindings(status, now).map(({ finding, section }): Problem => {
+    const isUrgent = section === 'urgent' || section === 'stuck boots';
+    return { ...findingJson(finding), ...(isUrgent && { isUrgent }) };
+  });
+  return [...problems, ...conflictFindings(status.conflicts ?? noConflicts).map(findingJson)];
 }
 
 function byMessage(troubles: readonly Problem[]): readonly (readonly [string, Problem])[] {
@@ -149,6 +165,7 @@ function machineOf(node: NodeStatus, now: number): Machine {
   const flags: string[] = flagNames.filter((name) => facts?.flags[name] === true);
   if (stage === 'up' && agent?.takesJobs === false) flags.push('nojobs');
   if (stage === 'up' && agent?.lacksCriu) flags.push('nocriu');
+  const uses = stage === 'off' || stage === 'leaving' ? [] : usesOf(node);
   return {
     id,
     address,
@@ -157,9 +174,12 @@ function machineOf(node: NodeStatus, now: number): Machine {
     detail,
     since,
     isAway: isAway(node, now),
+    isStuck: isStuck(node, now),
     waiting,
     reached,
     flags,
+    version: isReporting(node) ? agent?.image : undefined,
+    inUse: uses.length === 0 ? undefined : describeUses(uses),
     nextBoot: nextBoot && { ...nextBoot, why: [...nextBoot.why] },
     measures: measuresOf(node),
   };

@@ -20,9 +20,12 @@ const machineSchema = z.object({
     .describe(
       'true if no kernel has followed the boot loader for minutes; usually the machine booted from disk or is off',
     ),
+  isStuck: z.boolean().describe('true if the boot will not finish by itself; a problem says why'),
   waiting: z.boolean().optional().describe("true while a download waits in the server's queue"),
   reached: z.partialRecord(z.enum(bootStages), time).optional().describe('when each stage of this boot was reached'),
   flags: z.array(z.string()).describe('as in farm status'),
+  version: z.string().optional().describe('the NAME/VERSION that the machine reports to run'),
+  inUse: z.string().optional().describe('a clause that says what a shutdown would interrupt; absent if idle or off'),
   nextBoot: z
     .object({
       action: z.string().describe('default, or the boot action that takes the place of a normal boot'),
@@ -62,6 +65,7 @@ export const problemSchema = z.object({
   state: z.enum(['ok', 'warn', 'bad']),
   says: z.string(),
   remedy: z.string().optional(),
+  isUrgent: z.literal(true).optional().describe('present if farm status begins with this problem'),
   nodes: z.array(z.string()).readonly().optional(),
 });
 
@@ -70,11 +74,30 @@ export const placeSchema = z.object({ column: z.int().min(0).lt(maxColumns), row
 const accountSchema = z.object({ login: z.string(), fullName: z.string().optional(), class: z.string().optional() });
 
 const useSchema = z.object({
-  image: z.string().describe('empty for a teacher'),
+  image: z.string().describe('as in farm.yaml; empty for a teacher'),
+  boot: z
+    .object({ every: z.string(), once: z.string().optional() })
+    .optional()
+    .describe('the actions of every boot and of the next one, as in farm boot; absent for a teacher'),
   power: z.enum(['wol', 'ipmi', 'redfish']).optional().describe('absent for a teacher'),
   people: z.array(z.string()).describe('logins; a teacher gets only her own and those of her pupils'),
   accounts: z.array(accountSchema).describe('the same, with names and classes'),
   others: z.int().optional().describe('how many more are logged in'),
+});
+
+const activitySchema = z.object({
+  hint: z.string().optional(),
+  startedAt: time,
+  groups: z
+    .array(
+      z.object({
+        text: z.string(),
+        state: z.enum(['idle', 'working', 'blocking', 'done']).describe('blocking if these machines hold the work up'),
+        nodes: z.array(z.string()).readonly(),
+      }),
+    )
+    .readonly()
+    .describe('the machines that take part, by what they do or wait for'),
 });
 
 export const roomSchema = z.object({
@@ -83,10 +106,15 @@ export const roomSchema = z.object({
     .record(z.string(), z.object({ detail: z.string().optional(), lastSeen: time }))
     .describe('by MAC address'),
   troubles: z.record(z.string(), problemSchema).describe('by message'),
-  activities: z.record(z.string(), z.object({})).describe('long work of the server, such as a roll-out, by message'),
+  activities: z.record(z.string(), activitySchema).describe('long work of the server, such as a roll-out, by message'),
+  results: z.record(z.string(), activitySchema).describe('the latest such work that has ended, by message'),
   places: z.record(z.string(), placeSchema).describe('by machine name; empty without a login'),
+  strayPlaces: z.record(z.string(), placeSchema).describe('the places of names in room.txt that are no nodes'),
   uses: z.record(z.string(), useSchema).describe('by machine name; empty without a login'),
   jobs: z.record(z.string(), jobSchema).describe('by id; empty without a login'),
+  files: z
+    .record(z.string(), z.object({ loadedAt: time }))
+    .describe('when the server last loaded farm.yaml, so that a client can ask again; empty without a login'),
 });
 
 export const sessionSchema = z.object({
@@ -111,7 +139,19 @@ export const historySchema = z.object({
   jobs: curve.optional().describe('only for the whole farm'),
 });
 
+const outcomeSchema = z.object({
+  kind: z.enum(['state', 'told', 'failed']),
+  detail: z.string().optional(),
+  reason: z.string().optional(),
+  remedy: z.string().optional(),
+});
+export const powerResultsSchema = z.array(z.object({ node: z.string(), by: z.string(), outcome: outcomeSchema }));
+
 export const textSchema = z.object({ text: z.string() });
+
+export const commandSchema = textSchema.extend({
+  warnings: z.string().describe('the end of `text` that the command has written to standard error'),
+});
 
 export type Room = z.infer<typeof roomSchema>;
 export type Machine = z.infer<typeof machineSchema>;
@@ -120,6 +160,9 @@ export type Account = z.infer<typeof accountSchema>;
 export type Lab = z.infer<typeof labSchema>;
 export type Job = z.infer<typeof jobSchema>;
 export type Problem = z.infer<typeof problemSchema>;
+export type Activity = z.infer<typeof activitySchema>;
+export type CommandAnswer = z.infer<typeof commandSchema>;
+export type PowerResults = z.infer<typeof powerResultsSchema>;
 export type Place = z.infer<typeof placeSchema>;
 export type Session = z.infer<typeof sessionSchema>;
 export type History = z.infer<typeof historySchema>;

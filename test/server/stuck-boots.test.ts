@@ -7,11 +7,12 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import { type Ipv4, ipv4, type Mac, mac } from '../../src/base/addresses.ts';
 import { silentLog } from '../../src/base/log.ts';
 import { nodeSet } from '../../src/cli/nodes/node-set.ts';
-import { stuckBootsText } from '../../src/cli/nodes/status-problems.ts';
+import { firstProblemsText } from '../../src/cli/nodes/status-problems.ts';
 import { scriptTemplate } from '../../src/cli/package.ts';
 import { initFarm } from '../../src/config/edit/init-farm.ts';
 import type { Node } from '../../src/config/farm.ts';
 import { disruptionFindings, nodeFindings } from '../../src/doctor/nodes/problems.ts';
+import { statusFindings } from '../../src/doctor/status-findings.ts';
 import { BootActions } from '../../src/nodes/machines/action-store.ts';
 import { BootTracker } from '../../src/nodes/machines/boot-tracker.ts';
 import { bootPlan, createDhcpCallbacks } from '../../src/nodes/planning.ts';
@@ -138,7 +139,7 @@ ${moreNodes}`,
 
   /** Runs the command that status prints, as a shell splits it. */
   async function typeCommand(): Promise<void> {
-    const [, line] = /^ {4}farm node (set .*)$/m.exec(stuckBootsText(status())) ?? [];
+    const [, line] = /^ {4}farm node (set .*)$/m.exec(firstProblemsText(statusFindings(status(), Date.now()))) ?? [];
     const words = execFileSync('bash', ['-O', 'failglob', '-c', `printf '%s\\n' ${line}`], { encoding: 'utf8' });
     vi.useRealTimers();
     expect(await runCommand(nodeSet(), directory, words.trim().split('\n'))).toMatchObject({ status: 0 });
@@ -345,7 +346,9 @@ describe('an address that farm.yaml does not have', () => {
     arp.set(pooled, dock);
     await fetch(pooled, 'autoexec.ipxe');
     expect(status().unknown).toMatchObject([{ mac: dock }]);
-    expect(stuckBootsText(status())).toContain(`\n    farm add-node ${dock} --ip ${pooled}\n`);
+    expect(firstProblemsText(statusFindings(status(), Date.now()))).toContain(
+      `\n    farm add-node ${dock} --ip ${pooled}\n`,
+    );
   });
 
   it('fills neither the status nor the log when there are many', async () => {
@@ -363,7 +366,7 @@ describe('a second MAC address while several PCs boot', () => {
     await loadKernel('n2', n2);
     ask({ mac: dock }, 'initramfs');
     expect(causes()).toEqual(['unmatched-mac', 'unmatched-mac']);
-    expect(stuckBootsText(status())).not.toMatch(/node set n\d/);
+    expect(firstProblemsText(statusFindings(status(), Date.now()))).not.toMatch(/node set n\d/);
     ask(n1, 'initramfs');
     expect(causes()).toEqual(['second-mac']);
     expect(problemOf('n2')?.hint).toContain(`farm node set n2 'mac=[${n2.mac},${dock}]'`);

@@ -1,5 +1,6 @@
 // Drives the web UI in Chromium, through `farm page open`.
 import { execFileSync, spawn } from 'node:child_process';
+import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { type BrowserContextOptions, chromium, type Locator, type Page } from 'playwright-core';
 import { command } from './farm-under-test.ts';
@@ -74,10 +75,26 @@ export async function dragTo(from: Locator, to: Locator | { readonly x: number; 
   await mouse.up();
 }
 
-/** Waits for the result of the last command, and throws unless it contains `text`. */
+/** Waits for the result of a command that contains `text`. The error shows the page's notices. */
 export async function expectNotice(page: Page, text: string): Promise<void> {
-  const output = (await page.locator('.notice:not(.doing)').textContent()) ?? '';
-  if (!output.includes(text)) throw new Error(`the page says "${output}", and not "${text}"`);
+  await page
+    .locator('.notice:not(.doing)', { hasText: text })
+    .first()
+    .waitFor()
+    .catch(async (cause: unknown) => {
+      throw new Error(`the page says "${await page.locator('.notices').textContent()}", and not "${text}"`, { cause });
+    });
+}
+
+/** Answers the question before a power command with its last button, which carries the whole command out. */
+export async function confirmPower(page: Page): Promise<void> {
+  await page.getByRole('dialog').getByRole('button').last().click();
+}
+
+/** Saves a screenshot if FARM_SCREENSHOTS names a directory. */
+export async function picture(page: Page, name: string): Promise<void> {
+  const directory = process.env['FARM_SCREENSHOTS'];
+  if (directory !== undefined) await page.screenshot({ path: join(directory, `${name}.png`) });
 }
 
 /** Selects a machine, and presses one of its buttons. */

@@ -3,8 +3,8 @@ import { expect, test } from 'vitest';
 import { searchSchool } from '../../src/features/school/browser/search.ts';
 import { fitRoom } from '../../src/web/browser/fit.ts';
 import { extent, fullCell } from '../../src/web/browser/layout.ts';
-import { possibleActions } from '../../src/web/browser/power-actions.ts';
-import type { Account, Machine, Place, RoomMaps } from '../../src/web/schemas.ts';
+import { whyImpossible } from '../../src/web/browser/power-actions.ts';
+import type { Account, Lab, Machine, Place, RoomMaps, Use } from '../../src/web/schemas.ts';
 
 const laptop = { width: 930, height: 580, isPhone: false };
 const phone = { width: 352, height: 520, isPhone: true };
@@ -36,9 +36,15 @@ const machine = (stage: Machine['stage'], more: Partial<Machine> = {}): Machine 
   mac: '52:54:00:00:00:7a',
   stage,
   isAway: false,
+  isStuck: false,
   flags: [],
   ...more,
 });
+
+function possibleActions(shown: Machine, method: Use['power'], lab: Lab[string] | undefined): readonly string[] {
+  const actions = ['on', 'restart', 'shutdown', 'off', 'cycle'] as const;
+  return actions.filter((action) => whyImpossible(action, shown, method, lab) === undefined);
+}
 
 test.each([
   ['up', 'wol', undefined, 'restart shutdown'],
@@ -69,8 +75,11 @@ const room: RoomMaps = {
   strangers: new Map(),
   troubles: new Map(),
   activities: new Map(),
+  results: new Map(),
   places: new Map(),
+  strayPlaces: new Map(),
   jobs: new Map(),
+  files: new Map(),
 };
 const classes = ['7a', '17a'].map((name) => ({
   name,

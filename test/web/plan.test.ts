@@ -17,6 +17,7 @@ const places = (all: Record<string, ReturnType<typeof at>>) => new Map(Object.en
 test('a line is a row, a dot is an empty cell, and comments are skipped', () => {
   expect(readPlan('# window\nn1 . n2 # door\n\n\tn3', isNode)).toEqual({
     places: places({ n1: at(0, 0), n2: at(2, 0), n3: at(0, 2) }),
+    strayPlaces: new Map(),
     troubles: [],
   });
 });
@@ -35,6 +36,7 @@ test('an edit keeps comments and unknown names, and rejects an occupied cell', (
     '# window\n.    old  n2   # door\n.\n.    n1\n',
   );
   expect(() => withPlaces('n1 n2', places({ n1: at(1, 0) }), isNode)).toThrow('n2 is already at that place');
+  expect(() => withPlaces('n1 old', places({ n1: at(1, 0) }), isNode)).toThrow('old is already at that place');
 });
 
 test('after any series of drags, the file matches the positions shown in the web UI', async () => {
@@ -49,6 +51,7 @@ test('after any series of drags, the file matches the positions shown in the web
       text = withPlaces(text, changes, isNode);
       expect(readPlan(text, isNode)).toEqual({
         places: new Map([...shown, ...changes, [name, at(column, row)]]),
+        strayPlaces: new Map(),
         troubles: [],
       });
     }
@@ -82,7 +85,7 @@ test.each([
 ] as const)('the file may be saved as %s', (encoding, text) => {
   const { file, path } = planFile();
   writeFileSync(path, text, encoding);
-  expect(file.read()).toEqual({ places: places({ n1: at(0, 0), n2: at(1, 0) }), troubles: [] });
+  expect(file.read()).toEqual({ places: places({ n1: at(0, 0), n2: at(1, 0) }), strayPlaces: new Map(), troubles: [] });
 });
 
 test('a file that is not Unicode is reported, with a command that converts it', () => {
@@ -91,7 +94,7 @@ test('a file that is not Unicode is reported, with a command that converts it', 
   const [{ says = '', remedy = '' } = {}] = file.read().troubles;
   expect(says).toBe('room.txt is not Unicode, so its encoding is ambiguous; line 2 is: # T?r');
   execSync(remedy.slice(remedy.indexOf('iconv')));
-  expect(file.read()).toEqual({ places: places({ n1: at(0, 0), n2: at(1, 0) }), troubles: [] });
+  expect(file.read()).toEqual({ places: places({ n1: at(0, 0), n2: at(1, 0) }), strayPlaces: new Map(), troubles: [] });
 });
 
 test('a directory of that name is reported as a problem', () => {

@@ -7,7 +7,7 @@ import type { FarmStatus } from '../../src/nodes/machines/status.ts';
 import type { NodeStatus } from '../../src/nodes/machines/status-response.ts';
 import { LastHour } from '../../src/web/last-hour.ts';
 import { metricsText } from '../../src/web/metrics.ts';
-import { publicRoom, roomJson, withObstacles } from '../../src/web/room.ts';
+import { roomJson, statusRoom } from '../../src/web/room.ts';
 import { Watchers } from '../../src/web/watchers.ts';
 import { facts, measures } from '../cluster/facts.ts';
 
@@ -27,6 +27,8 @@ function node(id: number, stage: NodeStatus['stage'], utilization = 0.5): NodeSt
 }
 
 const statusOf = (...nodes: readonly NodeStatus[]): FarmStatus => ({ farm: 'lab', serving: true, nodes, unknown: [] });
+
+const publicRoom = (status: FarmStatus, now: number) => statusRoom(status, [], now);
 
 test('nodes with the same problem share one alert; nodes that are off, booting or on local disk have none', () => {
   const nodes = [
@@ -120,10 +122,4 @@ test('metrics use seconds and bytes, and a silent node has no stale load', () =>
     'farm_node_last_seen_timestamp_seconds{node="n2"} 9',
     'farm_node_boot_duration_seconds{node="n2"} 7.5',
   ]);
-});
-
-test("an administrator's room has the user's name in place of the anonymous problem", () => {
-  const problem = (reason: string, check = 'quota') => ({ check, reason, hint: 'delete files' });
-  const room = publicRoom({ ...statusOf(), problems: [problem('a user is over'), problem('no unit', 'nfsd')] }, 0);
-  expect([...withObstacles(room, [problem('ann is over')]).troubles.keys()]).toEqual(['ann is over', 'no unit']);
 });

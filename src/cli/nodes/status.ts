@@ -4,14 +4,15 @@ import { Command } from 'commander';
 import { flagNames } from '../../cluster/entry.ts';
 import { loadParts } from '../../config/features.ts';
 import { foldNames } from '../../config/host-range.ts';
+import { statusFindings } from '../../doctor/status-findings.ts';
 import type { Feature } from '../../feature.ts';
 import type { FarmStatus } from '../../nodes/machines/status.ts';
-import { disruptionCheck, type NodeStatus } from '../../nodes/machines/status-response.ts';
+import type { NodeStatus } from '../../nodes/machines/status-response.ts';
 import { fetchStatus } from '../farm-status.ts';
 import { farmDirectory } from '../options.ts';
 import { report } from '../report.ts';
-import { formatDuration, formatOverlayError, table } from '../text.ts';
-import { stuckBootsText } from './status-problems.ts';
+import { formatDuration, table } from '../text.ts';
+import { firstProblemsText, otherProblemsText } from './status-problems.ts';
 
 const mebibyte = 2 ** 20;
 
@@ -51,12 +52,9 @@ async function loadConflictsParagraph(status?: FarmStatus): Promise<readonly Par
 }
 
 function statusText(status: FarmStatus, now: number, paragraphs: readonly Paragraph[]): string {
-  const lines = [progressLine(status), stuckBootsText(status)];
+  const findings = statusFindings(status, now);
+  const lines = [progressLine(status), firstProblemsText(findings)];
   if (!status.serving) lines.push('farm serve is not running; this is what it saw last.\n\n');
-  if (status.configRejected === true)
-    lines.push('farm serve has rejected farm.yaml and uses the last good version. To see why, run: farm doctor\n\n');
-  for (const { check, reason, hint, isUrgent } of status.problems ?? [])
-    if (check === disruptionCheck || check === 'upgrade' || isUrgent === true) lines.push(`${reason}\n  ${hint}\n\n`);
   const [damaged, ...more] = status.damaged ?? [];
   if (damaged !== undefined)
     lines.push(
@@ -73,7 +71,7 @@ function statusText(status: FarmStatus, now: number, paragraphs: readonly Paragr
       table([['NODE', 'ID', 'ADDRESS', 'MAC', 'STAGE', 'LOAD', 'FREE MB', 'FLAGS', 'LAST SEEN', 'DETAIL'], ...rows]),
     );
   }
-  lines.push(outdatedText(status), ...paragraphs.map((paragraph) => paragraph(status)));
+  lines.push(otherProblemsText(findings), outdatedText(status), ...paragraphs.map((paragraph) => paragraph(status)));
   if (status.unknown.length > 0) {
     lines.push('\nSeen, but not in this farm:\n');
     lines.push(
@@ -87,11 +85,6 @@ function statusText(status: FarmStatus, now: number, paragraphs: readonly Paragr
       ),
     );
   }
-  const faults = status.faults ?? [];
-  if (faults.length > 0)
-    lines.push('\nFiles of the overlays that cannot be used:\n', ...faults.map(formatOverlayError));
-  const images = (status.damagedImages ?? []).map(({ error, hint }) => `  ${error}\n    ${hint}\n`);
-  if (images.length > 0) lines.push('\nImages that nodes cannot boot:\n', ...images);
   return lines.join('');
 }
 

@@ -1,10 +1,16 @@
-// Finds nodes that need attention, for `farm doctor` and the web UI. Pure.
+// Finds nodes that need attention, for `farm status`, doctor and the web UI. Pure.
 
 import { shellWord } from '../../base/shell.ts';
 import { slowLinkWarning } from '../../cluster/messages/server/report.ts';
 import { foldNames } from '../../config/host-range.ts';
 import type { FarmStatus, StatusProblem } from '../../nodes/machines/status.ts';
-import { disruptionCheck, type NodeStatus, unknownClientCheck } from '../../nodes/machines/status-response.ts';
+import { isBooting } from '../../nodes/machines/status-progress.ts';
+import {
+  disruptionCheck,
+  lacksImage,
+  type NodeStatus,
+  unknownClientCheck,
+} from '../../nodes/machines/status-response.ts';
 import type { OverlayProblem } from '../../overlays/farm-overlay.ts';
 import type { Finding } from '../finding.ts';
 
@@ -23,7 +29,7 @@ export function nodeFindings(nodes: readonly NodeStatus[], now: number): readonl
   for (const node of nodes) {
     const problem = problemOf(node, now);
     if (problem === undefined) continue;
-    const group = alike.getOrInsertComputed(problem.message, () => ({ ...problem, nodes: [] }));
+    const group = alike.getOrInsertComputed(`${problem.message}\n${problem.hint}`, () => ({ ...problem, nodes: [] }));
     group.nodes.push(node.name);
   }
   return [...alike.values()].map((group) => ({
@@ -32,6 +38,12 @@ export function nodeFindings(nodes: readonly NodeStatus[], now: number): readonl
     state: 'warn',
     message: `${foldNames(group.nodes)}: ${group.message}`,
   }));
+}
+
+/** Returns true if the node has begun a boot that will not finish by itself. */
+export function isStuck(node: NodeStatus, now: number): boolean {
+  if (!isBooting(node, now)) return false;
+  return problemOf(node, now) !== undefined || (node.stage === 'dhcp' && lacksImage(node));
 }
 
 /** The problems that only a running server can find. Doctor checks for the others itself. */

@@ -2,13 +2,15 @@
 import { errorMessage, FarmError, systemCode, WireError } from '../../base/errors.ts';
 import { readJson } from '../../base/json/read.ts';
 import type { HttpResponse } from '../../boot/http/responses.ts';
-import type { FarmStatus } from '../../nodes/machines/status.ts';
+import type { Activity, ActivityGroup, FarmStatus } from '../../nodes/machines/status.ts';
 import type { FeatureServer, ServerContext } from '../../server/feature-server.ts';
 import { effectsOn } from './effects.ts';
 import { rolloutFinding } from './findings.ts';
+import { type NodeProgress, type Progress, progressOf } from './progress.ts';
 import { readRequest, refusedStatus, rolloutsPath } from './requests.ts';
+import { imageOf } from './rollout.ts';
 import { RolloutRunner } from './runner.ts';
-import { check, summaryOf } from './text.ts';
+import { check, nodeText, summaryOf } from './text.ts';
 
 export const server: FeatureServer = {
   open(context) {
@@ -26,6 +28,11 @@ export const server: FeatureServer = {
         return { kind: 'json', value: runner.all().map((rollout) => runner.progress(rollout, nodes)) };
       },
       describe: (status) => describe(runner, status, context.clock.now()),
+      activities({ rollouts = [] }) {
+        const ended = runner.all().filter(({ state }) => state === 'done' || state === 'cancelled');
+        const results = ended.map((each) => progressOf(each, context.images.current(imageOf(each.version))));
+        return [...rollouts, ...results].map(activityOf);
+      },
     };
   },
 };
@@ -62,9 +69,10 @@ function describe(runner: RolloutRunner, status: FarmStatus, now: number): FarmS
   const rollouts = inForce.map((rollout) => runner.progress(rollout, status.nodes));
   const problems = rollouts.flatMap((progress) => {
     const { state, message, hint } = rolloutFinding(progress, now);
-    return state === 'ok'
-      ? []
-      : { check, reason: message, hint, ...(progress.failure && { nodes: [progress.failure.node] }) };
+    if (state === 'ok') return [];
+    const { failure, obstacle } = progress;
+    const paragraph = (failure ?? obstacle) === undefined ? {} : ({ hasParagraph: true } as const);
+    return { check, reason: message, hint, ...paragraph, ...(failure && { nodes: [failure.node] }) };
   });
   const activities = rollouts.flatMap((progress) => (progress.state === 'running' ? summaryOf(progress).message : []));
   return {
@@ -74,4 +82,22 @@ function describe(runner: RolloutRunner, status: FarmStatus, now: number): FarmS
     ...(problems.length > 0 && { problems: [...(status.problems ?? []), ...problems] }),
     ...(activities.length > 0 && { activities: [...(status.activities ?? []), ...activities] }),
   };
+}
+
+function activityOf(progress: Progress): Activity {
+  const { state, startedAt, nodes } = progress;
+  const { message, hint } = summaryOf(progress);
+  const groups = [...Map.groupBy(nodes, nodeText)].map(([text, alike]) => ({
+    text,
+    state: groupState(alike[0]),
+    nodes: alike.map(({ name }) => name),
+  }));
+  // The problem of a stopped roll-out has its hint already.
+  return { message, hint: state === 'stopped' ? undefined : hint, startedAt, isOver: state !== 'running', groups };
+}
+
+function groupState(node: NodeProgress | undefined): ActivityGroup['state'] {
+  if (node?.state === 'passed') return 'done';
+  if (node?.state === 'restarting') return 'working';
+  return node?.state === 'failed' || (node?.state === 'waiting' && node.reason !== undefined) ? 'blocking' : 'idle';
 }

@@ -123,7 +123,9 @@ export class Sealing implements NodeGate {
       const seal = tunnels?.statusOf(node.name);
       return { ...node, seal, problem: node.problem ?? (seal?.refused && noTunnel(seal.refused)) };
     });
-    return { ...status, nodes, seal: { isSealed: tunnels !== undefined, pending } };
+    const described = { ...status, nodes, seal: { isSealed: tunnels !== undefined, pending } };
+    if (pending === undefined) return described;
+    return { ...described, problems: [...(status.problems ?? []), { check: 'sealed', ...pending, isUrgent: true }] };
   }
 
   private checkIn(delayMs: number): void {

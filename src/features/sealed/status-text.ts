@@ -1,9 +1,8 @@
 // The paragraph about the seal in `farm status`.
 import { foldNames } from '../../config/host-range.ts';
 import type { FarmStatus } from '../../nodes/machines/status.ts';
-import type { Refusal } from './seal-status.ts';
 
-/** Says which nodes of a sealed farm are attested, and which were refused. */
+/** Says which nodes of a sealed farm are attested. */
 export function sealText({ seal, nodes }: FarmStatus): string {
   if (seal === undefined) return '';
   const group = (title: string, attested: boolean | undefined, tpmFailed?: true): readonly string[] => {
@@ -18,13 +17,5 @@ export function sealText({ seal, nodes }: FarmStatus): string {
     ...group('TPM does not sign', false, true),
     ...group('Not enrolled yet', undefined),
   ];
-  const explain = ({ reason, hint }: Refusal) => (hint === undefined ? reason : `${reason}\n  ${hint}`);
-  const lines = [
-    seal.isSealed ? ['Sealed.', ...groups].join(' ') : 'Not sealed.',
-    ...(seal.pending === undefined ? [] : [explain(seal.pending)]),
-    ...nodes.flatMap((node) =>
-      node.seal?.refused === undefined ? [] : [`${node.name} got no tunnel: ${explain(node.seal.refused)}`],
-    ),
-  ];
-  return `\n${lines.join('\n')}\n`;
+  return `\n${seal.isSealed ? ['Sealed.', ...groups].join(' ') : 'Not sealed.'}\n`;
 }

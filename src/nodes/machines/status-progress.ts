@@ -15,6 +15,10 @@ export function isAway({ stage, lastSeen = 0, waiting }: NodeStatus, now: number
 
 const bootingStages = bootStages.slice(bootStages.indexOf('dhcp'), bootStages.indexOf('up'));
 
+export function isBooting(node: NodeStatus, now: number): boolean {
+  return bootingStages.some((stage) => stage === node.stage) && !isAway(node, now);
+}
+
 /** Marks the nodes whose addresses are in `waiting`, and adds the totals. */
 export function withProgress(status: FarmStatus, waiting: ReadonlySet<string>, now: number): FarmStatus {
   const nodes = status.nodes.map((node) => (waiting.has(node.address) ? { ...node, waiting: true } : node));

@@ -124,6 +124,11 @@ const readNode = objectParser(() => ({
 /** An interface, so that a feature can add its fields. */
 export interface NodeStatus extends ReturnType<typeof readNode> {}
 
+/** Returns true if the node's next boot needs an image that is not built. */
+export function lacksImage({ nextBoot }: NodeStatus): boolean {
+  return nextBoot !== undefined && nextBoot.version === undefined && nextBoot.action !== 'local';
+}
+
 const readUnknownMachine = objectParser(() => ({ mac: text, detail: optional(text), lastSeen: nonNegative }));
 
 /** Numbers of nodes. */

@@ -11,8 +11,27 @@ import type { AgentSummary, MemberReport, NodeStatus, Problem, readStatus } from
 export interface StatusProblem extends Problem {
   readonly check: string;
   readonly isUrgent?: true;
+  /** True if a feature's paragraph in `farm status` says the same at greater length. */
+  readonly hasParagraph?: true;
   /** The nodes that the reason names. */
   readonly nodes?: readonly string[];
+}
+
+/** Long work of the server, such as a roll-out, in the words of its command. */
+export interface Activity {
+  readonly message: string;
+  readonly hint?: string | undefined;
+  readonly startedAt: number;
+  readonly isOver: boolean;
+  /** The nodes that take part, by what they do or wait for. */
+  readonly groups: readonly ActivityGroup[];
+}
+
+export interface ActivityGroup {
+  readonly text: string;
+  /** `blocking` means that these nodes hold the work up, and `idle` that it is not their turn. */
+  readonly state: 'idle' | 'working' | 'blocking' | 'done';
+  readonly nodes: readonly string[];
 }
 
 /** A server's response, with the fields that commands pass on without checking them. */
@@ -27,7 +46,7 @@ export interface FarmStatus extends ReturnType<typeof readStatus> {
   readonly damagedImages?: readonly DamagedImage[];
   /** The problems that a running server and its features have found. `farm status` begins with the urgent ones. */
   readonly problems?: readonly StatusProblem[];
-  /** Messages about long work of the server that needs no attention, for the web UI. */
+  /** Messages about long work of the server that needs no attention. */
   readonly activities?: readonly string[];
   /** Messages about skipped lines of `state/observed`; only when no server runs. */
   readonly damaged?: readonly string[];

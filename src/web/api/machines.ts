@@ -10,7 +10,15 @@ import { findImage } from '../../image-store/stored-images.ts';
 import { failedOutcome } from '../../power/command.ts';
 import type { CommandOutput } from '../commands.ts';
 import { consoleText, type LabMachine, labMachines, typeLine } from '../lab-machines.ts';
-import { historySchema, labSchema, textSchema } from '../schemas.ts';
+import {
+  type CommandAnswer,
+  commandSchema,
+  historySchema,
+  labSchema,
+  type PowerResults,
+  powerResultsSchema,
+  textSchema,
+} from '../schemas.ts';
 import {
   type Api,
   type Call,
@@ -29,14 +37,11 @@ const newNode = z.strictObject({
   mac,
   name: z.string().regex(hostLabelPattern, 'expected a host name: letters, digits and inner hyphens').optional(),
 });
-const powerRequest = z.strictObject({ nodes, order: z.enum(['on', 'off', 'cycle', 'shutdown', 'restart']) });
-const outcome = z.object({
-  kind: z.enum(['state', 'told', 'failed']),
-  detail: z.string().optional(),
-  reason: z.string().optional(),
-  remedy: z.string().optional(),
+const powerRequest = z.strictObject({
+  nodes,
+  order: z.enum(['on', 'off', 'cycle', 'shutdown', 'restart']),
+  ifIdle: z.boolean().optional().describe('with shutdown or restart: leave the nodes that are in use (`--if-idle`)'),
 });
-const powerResults = z.array(z.object({ node: z.string(), by: z.string(), outcome }));
 const bootRequest = z.strictObject({ nodes, action: z.enum(bootActions), once: z.boolean().optional() });
 const line = z.strictObject({ line: z.string().max(1000) });
 
@@ -46,7 +51,7 @@ export const machineOperations: readonly Operation[] = [
       path: '/nodes',
       summary: 'Add a node (`farm add-node`)',
       requestSchema: newNode,
-      answer: textSchema.extend({ name: z.string() }),
+      answer: commandSchema.extend({ name: z.string() }),
     },
     addNode,
   ),
@@ -104,7 +109,7 @@ export const machineOperations: readonly Operation[] = [
       path: '/power',
       summary: 'Control node power (`farm power`, or `farm lab power` in a lab)',
       requestSchema: powerRequest,
-      answer: powerResults,
+      answer: powerResultsSchema,
     },
     power,
   ),
@@ -113,29 +118,44 @@ export const machineOperations: readonly Operation[] = [
       path: '/boot',
       summary: 'Set the boot action of nodes (`farm boot`)',
       requestSchema: bootRequest,
-      answer: textSchema,
+      answer: commandSchema,
     },
     (wanted, { api }) =>
       api.commands
         .run('boot', ...(wanted.once === true ? ['--once'] : []), ...namesOf(api, wanted.nodes), wanted.action)
-        .then(combinedOutput),
+        .then(commandAnswer),
   ),
   postOperation(
     {
       path: '/image',
       summary: 'Set the image that nodes use from their next boot (`farm node set`)',
       requestSchema: z.strictObject({ nodes, image: z.string() }),
-      answer: textSchema,
+      answer: commandSchema,
     },
     (wanted, { api }) =>
-      api.commands
-        .run('node', 'set', ...namesOf(api, wanted.nodes), `image=${findImage(api.live.directory, wanted.image).name}`)
-        .then(combinedOutput),
+      editFarm(
+        api,
+        'node',
+        'set',
+        ...namesOf(api, wanted.nodes),
+        `image=${findImage(api.live.directory, wanted.image).name}`,
+      ),
   ),
 ];
 
 function combinedOutput({ out, errorText }: CommandOutput): { text: string } {
   return { text: `${out}${errorText}` };
+}
+
+function commandAnswer(output: CommandOutput): CommandAnswer {
+  return { ...combinedOutput(output), warnings: output.errorText };
+}
+
+/** Runs a command that edits farm.yaml, and answers once the server has loaded the result. */
+async function editFarm(api: Api, ...args: readonly string[]): Promise<CommandAnswer> {
+  const output = await api.commands.run(...args);
+  await api.live.readNow();
+  return commandAnswer(output);
 }
 
 /** Accepts only existing node names, so none can be parsed as an option or pattern. */
@@ -152,10 +172,9 @@ function namesOf(api: Api, names: readonly string[]): readonly string[] {
 async function addNode(
   { mac: macAddress, name }: z.infer<typeof newNode>,
   { api }: Call,
-): Promise<{ text: string; name: string }> {
-  const printed = await api.commands.run('add-node', ...(name === undefined ? [] : [`--name=${name}`]), macAddress);
-  await api.live.readNow();
-  return { ...combinedOutput(printed), name: printed.out.split(' ', 1)[0] ?? '' };
+): Promise<CommandAnswer & { name: string }> {
+  const answer = await editFarm(api, 'add-node', ...(name === undefined ? [] : [`--name=${name}`]), macAddress);
+  return { ...answer, name: answer.text.split(' ', 1)[0] ?? '' };
 }
 
 async function dhcpWhy({ api, name }: Call): Promise<{ text: string }> {
@@ -185,13 +204,13 @@ async function requireLabMachine({ api, name }: Call): Promise<LabMachine> {
   return machine;
 }
 
-type PowerResults = z.infer<typeof powerResults>;
-
 async function power(
-  { nodes: wanted, order: powerAction }: z.infer<typeof powerRequest>,
+  { nodes: wanted, order: powerAction, ifIdle = false }: z.infer<typeof powerRequest>,
   { api }: Call,
 ): Promise<PowerResults> {
   const names = namesOf(api, wanted);
+  if (ifIdle && powerAction !== 'shutdown' && powerAction !== 'restart')
+    throw new FarmError('page.invalid', 'ifIdle works only with the orders shutdown and restart', 'leave it out');
   const results: PowerResults = [];
   if (powerAction === 'on' || powerAction === 'off' || powerAction === 'cycle') {
     for (const machine of (await labMachines(api.live.directory)).values())
@@ -202,10 +221,11 @@ async function power(
   const { out } = await api.commands.run(
     'power',
     '--json',
+    ...(ifIdle ? ['--if-idle'] : []),
     ...(powerAction === 'shutdown' ? ['--soft', 'off'] : [powerAction]),
     ...others,
   );
-  return [...results, ...readJson(out, (value) => powerResults.parse(value))];
+  return [...results, ...readJson(out, (value) => powerResultsSchema.parse(value))];
 }
 
 async function labPower(machine: LabMachine, powerAction: 'on' | 'off' | 'cycle'): Promise<PowerResults[number]> {

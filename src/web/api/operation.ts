@@ -24,7 +24,6 @@ import type { DescribeAccount } from '../room.ts';
 import type { Login, Tokens } from '../tokens.ts';
 
 export const apiPath = '/api/v1';
-const invalidHint = `${apiPath}/openapi.json describes every request`;
 
 /** A feature's additions to the web UI. */
 export interface PageFeature {
@@ -124,23 +123,33 @@ function summarizeForLog(body: object): string {
 }
 
 /** Throws `FarmError` `page.invalid`, or `WireError` for invalid JSON. */
-function parseRequestBody<Input>({ headers, body }: HttpRequest, schema: z.ZodType<Input>): Input {
+function parseRequestBody<Input>(request: HttpRequest, schema: z.ZodType<Input>): Input {
+  const { headers, body } = request;
   // CSRF protection: a cross-site form cannot send this type.
   if (!/^application\/json\s*(;|$)/i.test(headers['content-type'] ?? ''))
-    throw new FarmError('page.invalid', 'the Content-Type is not application/json', invalidHint);
-  return readJson(String(body ?? ''), (value) => validate(value, schema));
+    throw new FarmError('page.invalid', 'the Content-Type is not application/json', invalidHint(request));
+  return readJson(String(body ?? ''), (value) => validate(value, schema, request));
 }
 
 /** Throws `FarmError` `page.invalid`. */
 export function parseQuery<Input>({ request }: Call, schema: z.ZodType<Input>): Input {
-  return validate(Object.fromEntries(request.query), schema);
+  return validate(Object.fromEntries(request.query), schema, request);
 }
 
-function validate<Input>(value: unknown, schema: z.ZodType<Input>): Input {
+function validate<Input>(value: unknown, schema: z.ZodType<Input>, request: HttpRequest): Input {
   const read = schema.safeParse(value);
   if (read.success) return read.data;
   const [{ path, message } = { path: [], message: '' }] = read.error.issues;
-  throw new FarmError('page.invalid', `${path.join('.') || 'the request'}: ${message}`.slice(0, 300), invalidHint);
+  throw new FarmError(
+    'page.invalid',
+    `${path.join('.') || 'the request'}: ${message}`.slice(0, 300),
+    invalidHint(request),
+  );
+}
+
+/** The hint is for programmers, and not for somebody who has filled in a form of the web UI. */
+function invalidHint({ headers }: HttpRequest): string | undefined {
+  return headers.referer === undefined ? `${apiPath}/openapi.json describes every request` : undefined;
 }
 
 /** Returns undefined unless the token is valid, and so is the account of a limited login. */

@@ -15,12 +15,13 @@ import { type Call, emptySchema, findLogin, getOperation, type Operation, postOp
 const maxSessionMs = 12 * 3_600_000;
 
 const credentials = z.union([
-  z.strictObject({ token: z.string().max(100) }),
-  z.strictObject({
-    user: z.string().regex(/^\w[\w.@-]{0,63}$/, 'expected a login name'),
-    password: z.string().regex(/^[^\n\r\0]{1,256}$/, 'expected a password of one line'),
-  }),
+  z.strictObject({ token: z.string().trim() }),
+  z.strictObject({ user: z.string().trim(), password: z.string() }),
 ]);
+
+/** Whatever else people type is simply wrong, and must not reach the programs that check passwords. */
+const loginPattern = /^\w[\w.@-]{0,63}$/;
+const passwordPattern = /^[^\n\r\0]{1,256}$/;
 
 export const sessionOperations: readonly Operation[] = [
   getOperation(
@@ -120,7 +121,7 @@ async function signIn(given: z.infer<typeof credentials>, call: Call): Promise<S
 async function authenticate(given: z.infer<typeof credentials>, { api, request }: Call): Promise<Login | undefined> {
   if ('token' in given) return findLogin(api, given.token);
   const { farm } = api.live.published;
-  if (!takesPasswords(api)) return undefined;
+  if (!takesPasswords(api) || !loginPattern.test(given.user) || !passwordPattern.test(given.password)) return undefined;
   const holder = findHolder(api.roles, farm, given.user, api.clock.now());
   const attempt = { ...given, group: farm.pageGroup, accountHash: holder?.account.password };
   const admitted = await api.passwords.check(attempt, request.client);

@@ -6,7 +6,7 @@ import { statusClass } from './format.ts';
 const stages: readonly Machine['stage'][] = ['dhcp', 'loader', 'menu', 'kernel', 'root', 'agent', 'up'];
 
 export function BootProgress({ room }: { readonly room: RoomMaps }) {
-  const machines = [...room.machines.values()].filter(({ isAway }) => !isAway);
+  const machines = [...room.machines.values()].filter(({ isAway, isStuck }) => !isAway && !isStuck);
   const booting = machines.filter((machine) => statusClass(machine) === 'booting').length;
   const waiting = machines.filter((machine) => machine.waiting === true).length;
   if (booting < 2 && waiting === 0) return null;

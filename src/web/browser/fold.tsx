@@ -15,7 +15,7 @@ export function Fold({ title, children }: { readonly title: string; readonly chi
 
 /** Shows text from the API. With `every`, polls and follows the end unless the user has scrolled up. */
 export function Printout({ path, every }: { readonly path: string; readonly every?: number }) {
-  const { answer, refusal } = useApi<{ text: string }>(path, every);
+  const { answer, refusal } = useApi<{ text: string }>(path, { intervalMs: every });
   const text = refusal ?? (answer === undefined ? 'Loading …' : answer.text || 'Nothing.');
   const box = useRef<HTMLPreElement>(null);
   const isAtEnd = useRef(true);

@@ -1,14 +1,15 @@
 // Display formatting for the web UI.
-import type { Account, Job, Machine, Use } from '../schemas.ts';
+import type { Account, Job, Machine, RoomMaps, Use } from '../schemas.ts';
 
 /** Returns the page.css colour class for a stage. A text label always accompanies it. */
-export function statusClass({ stage, isAway }: Machine): 'up' | 'off' | 'bad' | 'booting' {
+export function statusClass({ stage, isAway, isStuck }: Machine): 'up' | 'off' | 'bad' | 'booting' {
   if (stage === 'up') return 'up';
   if (stage === 'off' || stage === 'leaving' || isAway) return 'off';
-  return stage === 'silent' || stage === 'failed' ? 'bad' : 'booting';
+  return stage === 'silent' || stage === 'failed' || isStuck ? 'bad' : 'booting';
 }
 
-export function stageLabel({ stage, isAway, waiting }: Machine): string {
+export function stageLabel({ stage, isAway, isStuck, waiting }: Machine): string {
+  if (isStuck) return 'stuck';
   if (waiting === true) return 'waiting';
   if (isAway) return 'away';
   return stage === 'leaving' ? 'shut down' : stage;
@@ -55,4 +56,25 @@ export function jobName({ command, user }: Pick<Job, 'command' | 'user'>): strin
 
 export function jobSummary({ state, home, used, memory, moves }: Job): string {
   return `${state}, home ${home}, ${formatDuration(used)} of CPU time, ${formatBytes(memory)}, ${pluralize(moves, 'move')}`;
+}
+
+/** Groups items by their text, and leaves out those without one. Older browsers lack `Map.groupBy`. */
+export function byText<Item>(
+  items: readonly Item[],
+  textOf: (item: Item) => string | undefined,
+): ReadonlyMap<string, readonly Item[]> {
+  const groups = new Map<string, Item[]>();
+  for (const item of items) {
+    const text = textOf(item);
+    if (text === undefined) continue;
+    const group = groups.get(text) ?? [];
+    group.push(item);
+    groups.set(text, group);
+  }
+  return groups;
+}
+
+/** Returns the time at which the server last loaded farm.yaml; undefined without a login. */
+export function loadedAt({ files }: RoomMaps): number | undefined {
+  return files.get('farm.yaml')?.loadedAt;
 }

@@ -9,7 +9,7 @@ import { useApi } from './use-api.ts';
 const hoverDelayMs = 250;
 
 export function JobTip({ id, job, box }: { readonly id: string; readonly job: Job; readonly box: DOMRect }) {
-  const { answer, refusal } = useApi<{ text: string }>(`/jobs/${id}/why`, undefined, hoverDelayMs);
+  const { answer, refusal } = useApi<{ text: string }>(`/jobs/${id}/why`, { delayMs: hoverDelayMs });
   const upright =
     box.top > innerHeight / 2 ? { bottom: `${innerHeight - box.top + 6}px` } : { top: `${box.bottom + 6}px` };
   return (

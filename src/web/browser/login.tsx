@@ -49,7 +49,7 @@ export function Login({
         </form>
       )}
       {maySignIn && (
-        <form onSubmit={(event) => signIn({ token: fieldsOf(event)('token').trim() })}>
+        <form onSubmit={(event) => signIn({ token: fieldsOf(event)('token') })}>
           <input
             name="token"
             aria-label="Token"

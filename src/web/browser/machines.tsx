@@ -1,13 +1,15 @@
 // Details and actions for the selected machines.
 import type { ComponentChildren } from 'preact';
 import type { Account, Lab, Machine, RoomMaps, Use } from '../schemas.ts';
-import { type Act, boot, namesText, power, setImage } from './actions.ts';
+import { type Act, namesText } from './actions.ts';
 import { callApi } from './api-client.ts';
+import { BootForms, bootLabel } from './boot-forms.tsx';
 import { Fold, Printout } from './fold.tsx';
 import { formatBytes, formatDuration, formatTime, peopleText, percent, personName, pluralize } from './format.ts';
 import { fieldsOf } from './forms.ts';
 import { Jobs } from './jobs.tsx';
-import { type PowerAction, possibleActions } from './power-actions.ts';
+import { nextBootText } from './next-boots.tsx';
+import { PowerButtons } from './power-buttons.tsx';
 import { Sparklines } from './sparklines.tsx';
 import { useApi } from './use-api.ts';
 
@@ -28,7 +30,7 @@ const labIntervalMs = 2000;
 export function Machines({ names, room, isAdmin, isTeacher, people, act, move, close }: MachinesProps) {
   const [name = ''] = names;
   const machine = names.length === 1 ? room.machines.get(name) : undefined;
-  const lab = useApi<Lab>(isAdmin ? '/lab' : undefined, labIntervalMs);
+  const lab = useApi<Lab>(isAdmin ? '/lab' : undefined, { intervalMs: labIntervalMs });
   const inLab = new Map(Object.entries(lab.answer ?? {}));
   return (
     <section class="selection" aria-label="Selected machines">
@@ -42,7 +44,7 @@ export function Machines({ names, room, isAdmin, isTeacher, people, act, move, c
       {people}
       {lab.answer && <PowerButtons names={names} room={room} lab={inLab} act={act} />}
       {lab.refusal && <p class="hint">{lab.refusal}</p>}
-      {isAdmin && <BootForms names={names} act={act} />}
+      {isAdmin && <BootForms names={names} room={room} act={act} />}
       {isAdmin && machine && (
         <div key={name}>
           <Jobs name={name} room={room} move={move} />
@@ -67,7 +69,7 @@ function accountText(account: Account): string {
 }
 
 function Facts({ machine, use, isBrief }: FactsProps) {
-  const { id, stage, since, detail, address, mac, measures, flags, reached = {} } = machine;
+  const { id, stage, since, detail, address, mac, measures, flags, version, nextBoot, reached = {} } = machine;
   const stages = Object.entries(reached).sort(([, one], [, other]) => one - other);
   const brief = {
     Stage: since === undefined || stage === 'silent' ? stage : `${stage} since ${formatTime(since)}`,
@@ -82,8 +84,12 @@ function Facts({ machine, use, isBrief }: FactsProps) {
     Swapped: measures?.swapped && formatBytes(measures.swapped),
     Lent: measures?.lent && formatBytes(measures.lent),
     Flags: flags.join(', '),
-    Image: use?.image,
-    Boot: stages
+    Runs: version,
+    'Next boot': nextBootText(machine),
+    'Every boot': use?.boot !== undefined && use.boot.every !== 'default' && bootLabel(use.boot.every),
+    // The next boot names the image, unless a boot action takes its place.
+    Image: nextBoot?.action !== 'default' && use?.image,
+    'Last boot': stages
       .map(([each, at]) => `${each}\u00a0${formatDuration(at - (stages[0]?.[1] ?? at)).replace(' ', '\u00a0')}`)
       .join(' → '),
   };
@@ -93,93 +99,6 @@ function Facts({ machine, use, isBrief }: FactsProps) {
         text ? [<dt key={term}>{term}</dt>, <dd key={`${term}:`}>{text}</dd>] : [],
       )}
     </dl>
-  );
-}
-
-/** Action, label and, for destructive actions, a confirmation warning. */
-const powerButtons: readonly (readonly [PowerAction, string, string?])[] = [
-  ['on', 'Switch on'],
-  ['restart', 'Restart', 'Running programs will be terminated.'],
-  ['shutdown', 'Shut down', 'Running programs will be terminated.'],
-  ['off', 'Cut power', 'Unsaved work will be lost.'],
-  ['cycle', 'Reset', 'Unsaved work will be lost.'],
-];
-
-const bootActions = {
-  local: 'its own disk (Windows)',
-  default: 'the farm',
-  memtest: 'a memory test',
-  shell: 'a rescue shell',
-};
-
-interface PowerButtonsProps extends Pick<MachinesProps, 'names' | 'room' | 'act'> {
-  readonly lab: ReadonlyMap<string, Lab[string]>;
-}
-
-/** Each button acts on those of the machines on which it can work. */
-function PowerButtons({ names, room, lab, act }: PowerButtonsProps) {
-  const isPossible = (name: string, action: PowerAction): boolean => {
-    const machine = room.machines.get(name);
-    return (
-      machine !== undefined && possibleActions(machine, room.uses.get(name)?.power, lab.get(name)).includes(action)
-    );
-  };
-  const buttons = powerButtons.flatMap(([action, label, warning]) => {
-    const targets = names.filter((name) => isPossible(name, action));
-    if (targets.length === 0) return [];
-    const title = `${label}: ${namesText(targets)}`;
-    const onClick = (): void => {
-      if (warning === undefined || confirm(`${title}? ${warning}`)) void act(title, power(targets, action));
-    };
-    return (
-      <button type="button" key={action} onClick={onClick}>
-        {label}
-      </button>
-    );
-  });
-  return <p class="buttons">{buttons}</p>;
-}
-
-function BootForms({ names, act }: Pick<MachinesProps, 'names' | 'act'>) {
-  const images = useApi<readonly string[]>('/images');
-  const who = namesText(names);
-  const onSetBoot = (event: SubmitEvent): void => {
-    const field = fieldsOf(event);
-    void act(`Boot: ${who}`, boot(names, field('action'), field('once') !== '' && field('action') !== 'default'));
-  };
-  return (
-    <>
-      <form onSubmit={onSetBoot}>
-        <label>
-          Boot{' '}
-          <select name="action">
-            {Object.entries(bootActions).map(([action, label]) => (
-              <option key={action} value={action}>
-                {label}
-              </option>
-            ))}
-          </select>
-        </label>
-        <label>
-          <input type="checkbox" name="once" defaultChecked /> once
-        </label>
-        <button type="submit">Set boot</button>
-      </form>
-      {images.answer !== undefined && images.answer.length > 0 && (
-        <form onSubmit={(event) => void act(`Image: ${who}`, setImage(names, fieldsOf(event)('image')))}>
-          <label>
-            Image{' '}
-            <select name="image" required>
-              {images.answer.map((image) => (
-                <option key={image}>{image}</option>
-              ))}
-            </select>
-          </label>
-          <button type="submit">Set image</button>
-        </form>
-      )}
-      {images.refusal}
-    </>
   );
 }
 

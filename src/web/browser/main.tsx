@@ -1,81 +1,57 @@
 // Web UI entry point: token login, live updates and command notifications.
 import { render } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect } from 'preact/hooks';
 import { usePupils } from '../../features/school/browser/index.tsx';
 import type { Session } from '../schemas.ts';
-import type { Act } from './actions.ts';
 import { apiErrorText, callApi } from './api-client.ts';
 import { Login } from './login.tsx';
+import { Notices, useNotices } from './notices.tsx';
 import { Room } from './room.tsx';
 import { useRoom } from './use-room.ts';
-
-interface Notice {
-  readonly text: string;
-  readonly kind: 'doing' | 'done' | 'refused';
-}
-
-/** A notice of success stays this long. Errors stay until dismissed. */
-const noticeDurationMs = 6000;
+import { useSession } from './use-session.ts';
 
 function App({ first, errorText }: { readonly first: Session; readonly errorText: string }) {
-  const [session, setSession] = useState(first);
-  const [notice, setNotice] = useState<Notice>({ text: errorText, kind: 'refused' });
-  // If the server is unreachable, keep the last session; the banner reports the outage.
-  const { room, isLive } = useRoom(session.user, () => void callApi<Session>('/session').then(setSession, () => {}));
-  useEffect(() => {
-    const timer = setTimeout(() => notice.kind === 'done' && setNotice({ text: '', kind: 'done' }), noticeDurationMs);
-    return () => clearTimeout(timer);
-  }, [notice]);
+  const notices = useNotices();
+  const { act } = notices;
+  const { session, hasEnded, isUnanswered, check, change } = useSession(first, notices.clear);
+  const { room, isLost } = useRoom(session.user, check);
+  useEffect(() => void act('', Promise.resolve({ kind: 'refused', text: errorText })), []);
   useEffect(() => {
     document.title = `${room?.troubles.size ? `(${room.troubles.size}) ` : ''}${session.farm} – farm`;
   });
-  const act: Act = async (doing, work) => {
-    setNotice({ text: doing && `${doing} …`, kind: 'doing' });
-    await work.then(
-      (text) => setNotice({ text, kind: 'done' }),
-      (error: unknown) => setNotice({ text: apiErrorText(error), kind: 'refused' }),
+  const signIn = (credentials: object): void =>
+    void act(
+      'Logging in',
+      change('/session', credentials).then(() => ''),
     );
-  };
-  const change = (doing: string, path: string, body: object): void => {
-    const changed = async (): Promise<string> => {
-      await callApi(path, body);
-      setSession(await callApi<Session>('/session'));
-      return '';
-    };
-    void act(doing, changed());
-  };
-  const signIn = (credentials: object): void => change('Logging in', '/session', credentials);
+  const outage = isUnanswered ? 'The server does not answer.' : 'The server sends no updates.';
   return (
     <>
       <div role="alert">
-        {!isLive && !session.mustSignIn && (
-          <p class="banner">The server does not answer. Showing the last known state.</p>
-        )}
+        {hasEnded && <p class="banner">Your session has ended. Log in again.</p>}
+        {isLost && !session.mustSignIn && <p class="banner">{outage} Showing the last known state.</p>}
       </div>
       {room && !session.mustSignIn && (
         <Room
           key={`${session.role} ${session.user}`}
           room={room}
           session={session}
+          hasSessionEnded={hasEnded === true}
           act={act}
           signIn={signIn}
           usePeople={usePupils}
-          signOut={() => change('', '/logout', {})}
+          signOut={() =>
+            void act(
+              'Logging out',
+              change('/logout', {}).then(() => ''),
+            )
+          }
         />
       )}
-      {(session.mustSignIn || (!room && !isLive && session.user === undefined)) && (
+      {(session.mustSignIn || (!room && isLost && session.user === undefined)) && (
         <Login session={session} signIn={signIn} />
       )}
-      <div role="status">
-        {notice.text !== '' && (
-          <p class={`notice ${notice.kind}`}>
-            {notice.text}
-            <button type="button" onClick={() => setNotice({ text: '', kind: 'done' })}>
-              Close
-            </button>
-          </p>
-        )}
-      </div>
+      <Notices {...notices} />
     </>
   );
 }

@@ -1,6 +1,6 @@
 // Renders the floor plan and handles pointer and keyboard input.
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
-import type { Job, Place, RoomMaps } from '../schemas.ts';
+import type { Activity, Job, Machine, Place, RoomMaps } from '../schemas.ts';
 import { fitRoom, type Viewport } from './fit.ts';
 import { jobName, peopleText } from './format.ts';
 import { dragFrame, dragJob, dragMachine, type Floor } from './gestures.ts';
@@ -18,13 +18,14 @@ import {
   textLines,
   tileSize,
 } from './layout.ts';
-import { Dot, Tile } from './tile.tsx';
+import { nextBootMark } from './next-boots.tsx';
+import { Dot, StraySeat, Tile } from './tile.tsx';
 
 interface PlanProps {
   readonly room: RoomMaps;
   readonly selected: readonly string[];
   readonly isArranging: boolean;
-  /** False gives the space of the bars to the names of users. */
+  /** False gives the space of the bars and notes to the names of users. */
   readonly showsLoad: boolean;
   /** Jobs with a pending migration request from this tab. */
   readonly moving: ReadonlySet<string>;
@@ -41,6 +42,8 @@ const arrows: Readonly<Record<string, Place>> = {
 };
 /** Empty columns and rows around the floor plan while it is being edited. */
 const spareCells = 2;
+
+const noNote = { note: '', noteLook: '' };
 
 /** This must match the query in page.css. */
 const phoneQuery = '(max-width: 50rem)';
@@ -70,6 +73,13 @@ function dotClasses({ node, home, state, goingTo }: Job, isRequested: boolean): 
     .join(' ');
 }
 
+/** Returns what a machine does in a roll-out, or else how its next boot differs. */
+function noteOf(machine: Machine, group: Activity['groups'][number] | undefined) {
+  if (group !== undefined && group.text !== machine.stage) return { note: group.text, noteLook: group.state };
+  const mark = nextBootMark(machine);
+  return mark === undefined ? noNote : { note: `next: ${mark}`, noteLook: 'idle' };
+}
+
 export function Plan({ room, selected, isArranging, showsLoad, moving, select, put, move }: PlanProps) {
   const frame = useRef<HTMLElement>(null);
   const ground = useRef<HTMLDivElement>(null);
@@ -88,8 +98,8 @@ export function Plan({ room, selected, isArranging, showsLoad, moving, select, p
   const { cell, places } = useMemo(() => {
     if (view === undefined) return { cell: fullCell, places: new Map<string, Place>() };
     const names = machines.map(([name]) => name);
-    return fitRoom(names, room.places, view, isArranging);
-  }, [machines, room.places, view, isArranging]);
+    return fitRoom(names, new Map([...room.places, ...room.strayPlaces]), view, isArranging);
+  }, [machines, room.places, room.strayPlaces, view, isArranging]);
   // A drag spans several renders.
   const latest = useRef({ places, own: room.places });
   latest.current = { places, own: room.places };
@@ -154,6 +164,11 @@ export function Plan({ room, selected, isArranging, showsLoad, moving, select, p
   });
   const chosen = new Set(selected);
   const troubled = new Set([...room.troubles.values()].flatMap(({ nodes = [] }) => nodes));
+  const notes = new Map(
+    [...room.activities.values()].flatMap(({ groups }) =>
+      groups.flatMap((group) => group.nodes.map((name) => [name, group] as const)),
+    ),
+  );
   const entryName = entry !== undefined && places.has(entry) ? entry : machines[0]?.[0];
   const tiles = machines.flatMap(([name, machine]) => {
     const place = places.get(name);
@@ -167,6 +182,7 @@ export function Plan({ room, selected, isArranging, showsLoad, moving, select, p
         name={name}
         machine={machine}
         people={people}
+        {...(showsLoad ? noteOf(machine, notes.get(name)) : noNote)}
         jobs={counts.get(name) ?? 0}
         maxDots={maxDots(cell)}
         showsBars={showsLoad && hasRoomForBars(cell)}
@@ -175,7 +191,10 @@ export function Plan({ room, selected, isArranging, showsLoad, moving, select, p
       />
     );
   });
-  const { column, row } = extent(places);
+  // A plan that a phone has wrapped has no room for them.
+  const isAsPlanned = [...room.places].every(([name, place]) => places.get(name) === place);
+  const strays = isAsPlanned ? [...room.strayPlaces] : [];
+  const { column, row } = extent(new Map([...places, ...strays]));
   const more = isArranging ? spareCells : 0;
   const hoveredJob = room.jobs.get(hovered?.id ?? '');
   return (
@@ -205,6 +224,11 @@ export function Plan({ room, selected, isArranging, showsLoad, moving, select, p
         onFocusIn={(event) => setEntry(targetName(event, 'machine'))}
       >
         <div>{tiles}</div>
+        <div>
+          {strays.map(([name, place]) => (
+            <StraySeat key={name} name={name} {...corner(place, cell)} />
+          ))}
+        </div>
         <div>{dots}</div>
       </div>
       {hovered && hoveredJob && <JobTip id={hovered.id} job={hoveredJob} box={hovered.box} />}

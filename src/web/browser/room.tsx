@@ -9,6 +9,7 @@ import { jobName, pluralize, statusClass } from './format.ts';
 import { fieldsOf } from './forms.ts';
 import { Login } from './login.tsx';
 import { Machines } from './machines.tsx';
+import { NextBoots } from './next-boots.tsx';
 import type { UsePeople } from './people.ts';
 import { focusMachine, Plan } from './plan.tsx';
 import { Problems } from './problems.tsx';
@@ -18,6 +19,8 @@ import { UnknownMachines } from './unknown-machines.tsx';
 interface RoomProps {
   readonly room: RoomMaps;
   readonly session: Session;
+  /** True puts the login form first. */
+  readonly hasSessionEnded: boolean;
   readonly act: Act;
   readonly signIn: (credentials: object) => void;
   readonly signOut: () => void;
@@ -26,7 +29,7 @@ interface RoomProps {
 
 const statusLabels = { up: 'up', booting: 'booting', bad: 'down', off: 'off' };
 
-export function Room({ room, session, act, signIn, signOut, usePeople }: RoomProps) {
+export function Room({ room, session, hasSessionEnded, act, signIn, signOut, usePeople }: RoomProps) {
   const [chosen, select] = useState<readonly string[]>([]);
   const [isArranging, setArranging] = useState(false);
   const [moving, setMoving] = useState<ReadonlySet<string>>(new Set());
@@ -112,6 +115,7 @@ export function Room({ room, session, act, signIn, signOut, usePeople }: RoomPro
       </header>
       <main>
         <aside ref={side}>
+          {hasSessionEnded && <Login session={session} signIn={signIn} />}
           {isArranging && <p class="hint">Drag each PC to its position, or move it with Shift and the arrow keys.</p>}
           {showsSelection && (
             <Machines
@@ -130,12 +134,13 @@ export function Room({ room, session, act, signIn, signOut, usePeople }: RoomPro
             <>
               <BootProgress room={room} />
               <Activities room={room} />
-              <Problems room={room} isAdmin={isAdmin} act={act} show={show} />
+              <Problems room={room} isAdmin={isAdmin} show={show} />
+              <NextBoots room={room} />
               <UnknownMachines room={room} isAdmin={isAdmin} act={act} />
             </>
           )}
           {people.sections}
-          {!isSignedIn && <Login session={session} signIn={signIn} />}
+          {!isSignedIn && !hasSessionEnded && <Login session={session} signIn={signIn} />}
           {isAdmin && (
             <section aria-label="The last hour">
               <h2>The last hour</h2>

@@ -8,7 +8,7 @@ const width = 360;
 const height = 40;
 
 export function Sparklines({ path }: { readonly path: string }) {
-  const { answer, refusal } = useApi<History>(path, 10_000);
+  const { answer, refusal } = useApi<History>(path, { intervalMs: 10_000 });
   if (answer === undefined) return <p class="hint">{refusal}</p>;
   const { step, busy, memoryUsed, up, jobs } = answer;
   return (

@@ -13,6 +13,9 @@ interface TileProps {
   readonly name: string;
   readonly machine: Machine;
   readonly people: string;
+  readonly note: string;
+  /** A class of page.css: `idle`, `working`, `blocking` or `done`. */
+  readonly noteLook: string;
   readonly jobs: number;
   readonly maxDots: number;
   readonly showsBars: boolean;
@@ -26,11 +29,13 @@ interface TileProps {
 
 export class Tile extends PureComponent<TileProps> {
   render() {
-    const { name, machine, people, jobs, maxDots, showsBars, x, y, isSelected, isTroubled, isEntry } = this.props;
+    const { name, machine, people, note, jobs, maxDots, showsBars, x, y, isSelected, isTroubled, isEntry } = this.props;
     const { measures, flags } = machine;
     const stage = stageLabel(machine);
     const use =
       measures === undefined ? [] : [`CPU ${percent(measures.busy)}`, `memory ${percent(measures.memoryUsed)}`];
+    // Job dots need the space below the bars, so with them a note takes the place of the bars.
+    const hasBars = showsBars && measures !== undefined && (note === '' || jobs === 0);
     const label = [
       name,
       stage,
@@ -39,6 +44,7 @@ export class Tile extends PureComponent<TileProps> {
       ...use,
       people,
       jobs > 0 && pluralize(jobs, 'job'),
+      note,
     ]
       .filter(Boolean)
       .join(', ');
@@ -59,12 +65,27 @@ export class Tile extends PureComponent<TileProps> {
         <span class={showsBars ? 'people' : `people ${jobs > 0 ? 'above-dots' : 'wrapped'}`}>
           {[people, ...flags].filter(Boolean).join(' · ')}
         </span>
-        {showsBars && measures && <Bar kind="cpu" part={measures.busy} />}
-        {showsBars && measures && <Bar kind="mem" part={measures.memoryUsed} />}
+        {hasBars && <Bar kind="cpu" part={measures.busy} />}
+        {hasBars && <Bar kind="mem" part={measures.memoryUsed} />}
+        {note !== '' && (
+          <span class={`note ${this.props.noteLook}${jobs > 0 ? ' above-jobs' : ''}`} title={note}>
+            {note}
+          </span>
+        )}
         {jobs > maxDots && <span class="more">+{jobs - maxDots}</span>}
       </button>
     );
   }
+}
+
+/** The seat of a name in room.txt that is no node. */
+export function StraySeat({ name, x, y }: { readonly name: string; readonly x: number; readonly y: number }) {
+  return (
+    <div class="tile stray" style={{ transform: `translate(${x}px, ${y}px)` }}>
+      <b title={name}>{name}</b>
+      <span class="note idle">is not a node</span>
+    </div>
+  );
 }
 
 function Bar({ kind, part }: { readonly kind: string; readonly part: number }) {

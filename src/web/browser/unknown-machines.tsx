@@ -1,24 +1,26 @@
 // Lists unknown machines seen by DHCP and adds them as nodes.
 
 import type { RoomMaps } from '../schemas.ts';
-import { type Act, addNode, savePlaces } from './actions.ts';
+import { type Act, addNode, type Result, savePlaces, withWarnings } from './actions.ts';
 import { formatTime } from './format.ts';
 import { fieldsOf } from './forms.ts';
 
 /** Only the most recent machines are listed, since a network with phones can have hundreds. */
 const maxListed = 20;
 
-async function registerMachine(mac: string, field: (name: string) => string): Promise<string> {
-  const name = await addNode(mac, field('name'));
+async function registerMachine(mac: string, field: (name: string) => string): Promise<Result> {
+  const answer = await addNode(mac, field('name').trim());
+  const { name } = answer;
+  const added = withWarnings(`${name} was added to the farm, and boots at its next attempt`, answer);
   const column = Number(field('column'));
   const row = Number(field('row'));
-  if (column === 0 && row === 0) return `${name} was added to the farm, and boots at its next attempt`;
+  if (column === 0 && row === 0) return added;
   await savePlaces(new Map([[name, { column: (column || 1) - 1, row: (row || 1) - 1 }]])).catch((error: Error) => {
     throw new Error(`${name} was added to the farm, but has no place in the room yet: ${error.message}`, {
       cause: error,
     });
   });
-  return `${name} was added to the farm, and boots at its next attempt`;
+  return added;
 }
 
 export function UnknownMachines({

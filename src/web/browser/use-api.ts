@@ -7,11 +7,18 @@ interface ApiState<Result> {
   readonly refusal?: string;
 }
 
-/** Has no state until the first response, or without a path. Without `intervalMs`, fetches once and on `reload`. */
+interface ApiOptions {
+  /** Without it, the path is fetched once, and on `reload`. */
+  readonly intervalMs?: number | undefined;
+  readonly delayMs?: number;
+  /** A change of this value fetches the path again. */
+  readonly version?: string | number | undefined;
+}
+
+/** Has no state until the first response, or without a path. */
 export function useApi<Result>(
   path: string | undefined,
-  intervalMs?: number,
-  delayMs = 0,
+  { intervalMs, delayMs = 0, version }: ApiOptions = {},
 ): ApiState<Result> & { readonly reload: () => void } {
   const [last, setLast] = useState<ApiState<Result> & { readonly path?: string }>({});
   const [reloads, setReloads] = useState(0);
@@ -32,6 +39,6 @@ export function useApi<Result>(
       isActive = false;
       clearTimeout(timer);
     };
-  }, [path, intervalMs, delayMs, reloads]);
+  }, [path, intervalMs, delayMs, version, reloads]);
   return { ...(last.path === path ? last : {}), reload: () => setReloads((count) => count + 1) };
 }

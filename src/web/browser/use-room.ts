@@ -10,9 +10,12 @@ const empty: RoomMaps = {
   strangers: new Map(),
   troubles: new Map(),
   activities: new Map(),
+  results: new Map(),
   places: new Map(),
+  strayPlaces: new Map(),
   uses: new Map(),
   jobs: new Map(),
+  files: new Map(),
 };
 /** The server sends an event every second. */
 const idleTimeoutMs = 10_000;
@@ -31,31 +34,40 @@ function applyChange(room: RoomMaps, change: Change): RoomMaps {
   return parts.length === 0 ? room : { ...room, ...Object.fromEntries(parts) };
 }
 
-/** Reconnects when `user` changes. `onDisconnect` also fires when the session expires. */
+/**
+ * Reconnects when `user` changes. The server ends the stream of a session that is over, and a new stream silently has no
+ * login, so `checkSession` is called at both ends of a stream.
+ */
 export function useRoom(
   user: string | undefined,
-  onDisconnect: () => void,
-): { readonly room: RoomMaps | undefined; readonly isLive: boolean } {
+  checkSession: () => Promise<void>,
+): { readonly room: RoomMaps | undefined; readonly isLost: boolean } {
   const [room, setRoom] = useState<RoomMaps>();
-  const [isLive, setLive] = useState(true);
+  const [isLost, setLost] = useState(false);
   useEffect(() => {
     let events: EventSource | undefined;
     let timer: ReturnType<typeof setTimeout> | undefined;
+    let failures = 0;
+    setLost(false);
     const next = (act: () => void, after: number): void => {
       clearTimeout(timer);
       timer = setTimeout(act, after);
     };
     const handleDisconnect = (): void => {
       events?.close();
-      setLive(false);
-      onDisconnect();
+      // The end of a session also ends a stream, so only a failure to connect again is an outage.
+      failures += 1;
+      setLost(failures > 1);
+      void checkSession();
       next(connect, reconnectDelayMs);
     };
     const handleEvent = ({ type, data }: MessageEvent<string>): void => {
       // biome-ignore lint/plugin/jsonParse: the events come from the server that this script came from
       const change: Change = JSON.parse(data);
       setRoom((before = empty) => applyChange(type === 'room' ? empty : before, change));
-      setLive(true);
+      failures = 0;
+      setLost(false);
+      if (type === 'room') void checkSession();
       next(handleDisconnect, idleTimeoutMs);
     };
     function connect(): void {
@@ -80,5 +92,5 @@ export function useRoom(
       stop();
     };
   }, [user]);
-  return { room, isLive };
+  return { room, isLost };
 }

@@ -12,7 +12,7 @@ import { changeUsers, type UserChange } from '../../../src/config/edit/users-tex
 import { recordBackup } from '../../../src/features/backup/last-backup.ts';
 import { classesSchema } from '../../../src/features/school/page/schemas.ts';
 import { roomSchema } from '../../../src/web/schemas.ts';
-import { openBrowser, type PageBrowser, tile } from '../../support/browser.ts';
+import { openBrowser, type PageBrowser, picture, tile } from '../../support/browser.ts';
 import { crypt, hashPassword } from '../../support/crypt.ts';
 import { operations } from '../../support/page-operations.ts';
 import { type SimulatedRoom, simulateRoom } from '../../support/simulated-room.ts';
@@ -188,11 +188,6 @@ describe("a teacher's login in the API", { timeout: 180_000 }, () => {
     await expect.poll(async () => (await logIn('cwolf')).text, soon).toContain('must be changed first');
   });
 });
-
-async function picture(page: Page, name: string): Promise<void> {
-  const directory = process.env['FARM_SCREENSHOTS'];
-  if (directory !== undefined) await page.screenshot({ path: join(directory, `${name}.png`) });
-}
 
 async function openAsTeacher(device: typeof laptop | typeof phone): Promise<Page> {
   const page = await browser.open(browser.origin, device);

@@ -6,7 +6,15 @@ import type { Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { privateDirectory } from '../../../src/config/directory.ts';
 import { storeNotices } from '../../../src/overlays/managed/notices.ts';
-import { dragTo, expectNotice, openBrowser, type PageBrowser, press, tile } from '../../support/browser.ts';
+import {
+  confirmPower,
+  dragTo,
+  expectNotice,
+  openBrowser,
+  type PageBrowser,
+  press,
+  tile,
+} from '../../support/browser.ts';
 import { farm, top } from '../../support/farm-under-test.ts';
 import { makeImage } from '../../support/made-image.ts';
 import { type SimulatedRoom, serverAddress, simulateRoom } from '../../support/simulated-room.ts';
@@ -122,21 +130,26 @@ describe('the web UI', { timeout: 180_000 }, () => {
     await makeImage(join(room.directory, 'images'), { name: 'other', files: {} });
     await dragTo(tile(page, 'n1').locator('b'), tile(page, 'n5'));
     await page.getByRole('heading', { name: 'n1, n2, n4, n5' }).waitFor();
+    await page.locator('select[name=action]').selectOption('local');
     await page.getByRole('button', { name: 'Set boot' }).click();
     await expectNotice(page, 'the next boot is local');
     const ordered: readonly { node: string; once?: string }[] = JSON.parse(farm(room.directory, 'boot', '--json'));
     expect(ordered.filter(({ once }) => once === 'local').map(({ node }) => node)).toEqual(['n1', 'n2', 'n4', 'n5']);
     await page.getByRole('button', { name: 'Restart' }).click();
+    await confirmPower(page);
     await expectNotice(page, 'restart requested');
     await room.agents.heard('reboot', ({ node }) => node === 'n5');
     await page.getByRole('button', { name: 'Close' }).first().click();
   });
 
   it("changes a machine's image, shuts it down, and offers nothing that Wake-on-LAN cannot do", async () => {
-    await press(page, 'n6', 'Set image');
+    await tile(page, 'n6').click({ position: { x: 20, y: 15 } });
+    await page.locator('select[name=image]').selectOption('other');
+    await page.getByRole('button', { name: 'Set image' }).click();
     await expectNotice(page, 'from the next boot on');
     await page.getByRole('definition').filter({ hasText: 'other' }).waitFor();
     await press(page, 'n6', 'Shut down');
+    await confirmPower(page);
     await expectNotice(page, 'shutdown requested');
     await room.agents.heard('poweroff', ({ node }) => node === 'n6');
     expect(await page.locator('.selection .buttons button').allTextContents()).toEqual(['Restart', 'Shut down']);
@@ -160,7 +173,12 @@ describe('the web UI', { timeout: 180_000 }, () => {
     for (const [label, text] of Object.entries({ Name: 'n1', Row: '3', Column: '2' }))
       await form.getByLabel(label).fill(text);
     await form.getByRole('button').click();
-    await page.locator('.notice.refused', { hasText: 'n1' }).waitFor();
+    await page.locator('.notice.refused', { hasText: 'n1' }).getByRole('button').click();
+    await form.getByLabel('Name').fill('pc 1');
+    await form.getByRole('button').click();
+    const refusal = page.locator('.notice.refused', { hasText: 'expected a host name' });
+    expect(await refusal.textContent()).not.toContain('openapi');
+    await refusal.getByRole('button').click();
     await form.getByLabel('Name').fill('constructor');
     await form.getByRole('button').click();
     await expectNotice(page, 'constructor was added to the farm');
@@ -200,10 +218,10 @@ describe('the web UI', { timeout: 180_000 }, () => {
     await dragTo(dot('1-101-7'), tile(page, 'n5'));
     await expectNotice(page, 'node 5 is not up');
     await page.getByRole('button', { name: 'Check the server' }).click();
-    await page
-      .getByRole('listitem')
-      .filter({ hasText: /image debian-13: the image is not built.*farm image build debian-13/ })
-      .waitFor();
+    await page.getByText('farm doctor has run').waitFor();
+    // The status has this problem too, in other words.
+    expect(await page.getByRole('listitem').filter({ hasText: 'farm image build debian-13' }).count()).toBe(1);
+    await page.getByRole('region', { name: 'Server check' }).getByRole('button', { name: 'Close' }).click();
   });
 
   it('reports a lost server, reconnects, and hides jobs when the login is revoked', async () => {

@@ -7,7 +7,7 @@ import type { FarmStatus } from '../../../src/nodes/machines/status.ts';
 import { withProgress } from '../../../src/nodes/machines/status-progress.ts';
 import type { NodeStatus } from '../../../src/nodes/machines/status-response.ts';
 import { readStatus } from '../../../src/nodes/machines/status-response.ts';
-import { publicRoom } from '../../../src/web/room.ts';
+import { statusRoom } from '../../../src/web/room.ts';
 
 function room(...stages: readonly NodeStatus['stage'][]): FarmStatus {
   const nodes = stages.map((stage, id) => ({
@@ -35,7 +35,7 @@ test('the status counts nodes by stage, and those that wait', () => {
   const received = readStatus(JSON.parse(JSON.stringify(status)));
   expect(received.nodes.map((node) => node.waiting)).toEqual([undefined, true, undefined, undefined, undefined]);
   expect(progressLine(received)).toBe('1 of 5 up; booting: 1 dhcp, 2 kernel; 1 waiting for the server\n\n');
-  expect(publicRoom(status, 0).machines.get('n1')?.waiting).toBe(true);
+  expect(statusRoom(status, [], 0).machines.get('n1')?.waiting).toBe(true);
 });
 
 test('one booting node, and nodes that have long left for their disks, are no boot storm', () => {

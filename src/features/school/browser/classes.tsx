@@ -22,7 +22,7 @@ export function Classes({ classes, room, act }: ClassesProps) {
   const [chosen, choose] = useState(() => (classInRoom(sorted, room) ?? sorted[0])?.group);
   // The class stays during a transfer, or its result would never be seen.
   const [isBusy, setBusy] = useState(false);
-  const schoolClass = sorted.find(({ group }) => group === chosen);
+  const schoolClass = sorted.find(({ group }) => group === chosen) ?? sorted[0];
   if (schoolClass === undefined) return null;
   const { name, group, mayHandOut, pupils } = schoolClass;
   return (

@@ -20,7 +20,7 @@ export function FolderPicker({ path, offers, chosen, choose }: FolderPickerProps
   const [typed, setTyped] = useState('');
   const find = typed.trim();
   const searchPath = find === '' ? undefined : `${path}/handouts?${new URLSearchParams({ find })}`;
-  const search = useApi<Handouts>(searchPath, undefined, typingPauseMs);
+  const search = useApi<Handouts>(searchPath, { delayMs: typingPauseMs });
   const found = find === '' ? offers : search.answer;
   const folders = found?.folders ?? [];
   return (

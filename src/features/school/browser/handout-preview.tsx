@@ -24,11 +24,9 @@ const choosingPauseMs = 200;
 export function HandoutPreview({ path, folder, isBusy, handOut }: HandoutPreviewProps) {
   const [hidden, setHidden] = useState(false);
   const previewPath = `${path}/preview?${new URLSearchParams({ folder, hidden: String(hidden) })}`;
-  const { answer, refusal, reload } = useApi<Preview>(
-    folder === '' ? undefined : previewPath,
-    undefined,
-    choosingPauseMs,
-  );
+  const { answer, refusal, reload } = useApi<Preview>(folder === '' ? undefined : previewPath, {
+    delayMs: choosingPauseMs,
+  });
   const check = async (): Promise<void> => {
     const current = await callApi<Preview>(previewPath);
     if (answer !== undefined && fileNames(current) === fileNames(answer)) return;

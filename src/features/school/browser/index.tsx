@@ -1,19 +1,24 @@
 // The school's part of the web UI: the classes, and the pupils that a search finds or that sit at a machine.
 import { useMemo, useState } from 'preact/hooks';
-import { pluralize } from '../../../web/browser/format.ts';
+import { loadedAt, pluralize } from '../../../web/browser/format.ts';
 import type { UsePeople } from '../../../web/browser/people.ts';
 import { useApi } from '../../../web/browser/use-api.ts';
 import type { SchoolClassView } from '../page/schemas.ts';
 import { Classes } from './classes.tsx';
 import { Pupils } from './pupils.tsx';
-import { type Pupil, pupilsOf, searchSchool } from './search.ts';
+import { pupilsOf, searchSchool } from './search.ts';
 
 const noClasses: readonly SchoolClassView[] = [];
 
 export const usePupils: UsePeople = (room, session, act) => {
-  const [found, setFound] = useState<readonly Pupil[]>([]);
+  const [wanted, setWanted] = useState<string>();
   const { answer: classes = noClasses, refusal } = useApi<readonly SchoolClassView[]>(
     session.user === undefined ? undefined : '/classes',
+    { version: loadedAt(room) },
+  );
+  const found = useMemo(
+    () => (wanted === undefined ? [] : searchSchool(wanted, room, classes).pupils),
+    [wanted, classes],
   );
   const pupilsByLogin = useMemo(
     () => new Map(classes.flatMap(pupilsOf).map((pupil) => [pupil.login, pupil])),
@@ -23,11 +28,11 @@ export const usePupils: UsePeople = (room, session, act) => {
     searchHint: classes.length > 0 ? 'PC, name or class' : undefined,
     find(text) {
       const { machines, pupils } = searchSchool(text, room, classes);
-      setFound(pupils);
+      setWanted(text);
       return { machines, count: pupils.length > 0 ? pluralize(pupils.length, 'pupil') : undefined };
     },
     hasResults: found.length > 0,
-    clearResults: () => setFound([]),
+    clearResults: () => setWanted(undefined),
     results: (close) => (
       <section aria-label="Pupils found">
         <h2>

@@ -14,7 +14,7 @@ export const teacherRole: PageRole = {
 
 /** Reduces the administrators' view to the floor plan, with the teacher herself and her pupils. */
 function teacherRoom(
-  { machines, places, uses }: RoomMaps,
+  { machines, places, uses, files }: RoomMaps,
   teacher: UserAccount,
   users: readonly UserAccount[],
 ): RoomMaps {
@@ -28,10 +28,13 @@ function teacherRoom(
   return {
     machines,
     places,
+    files,
+    strayPlaces: new Map(),
     uses: new Map([...uses].map(([name, use]) => [name, reduced(use)])),
     strangers: new Map(),
     troubles: new Map(),
     activities: new Map(),
+    results: new Map(),
     jobs: new Map(),
   };
 }

@@ -77,8 +77,8 @@ describe('turning the seal on', () => {
     expect(await read(n1.nfs(serverAddress), root(), 'etc/issue')).toBe('Debian\n');
     lab.configure(config(true));
     await lab.heard('sealed.waiting');
-    expect(await lab.farm('status')).toContain(
-      'Not sealed.\nthe change to `sealed: true` takes effect when no node is running',
+    expect(await lab.farm('status')).toMatch(
+      /^the change to `sealed: true` takes effect when no node is running$.*^Not sealed\.$/ms,
     );
     expect(await read(n1.nfs(serverAddress), '/', 'etc/fstab')).toContain(`${serverAddress}:/home`);
   });
@@ -177,7 +177,7 @@ describe('a laptop', () => {
     expect(await n2.boot(otherTpm)).toMatch(/^refused: this machine has another TPM.*farm node enroll n2$/);
     await expect
       .poll(() => lab.farm('status'), { timeout: 50_000 })
-      .toContain('n2 got no tunnel: this machine has another TPM');
+      .toContain('n2: the node was refused a tunnel: this machine has another TPM');
   });
 
   it('gets system files of a node without a TPM that is off, but no user’s, and the log shows it', async () => {
