@@ -22,6 +22,7 @@
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
+#include <time.h>
 #include <unistd.h>
 
 // The time for which the kernel holds reads without a socket: ten years.
@@ -56,6 +57,22 @@ static void become_indispensable(void) {
   if (setpriority(PRIO_PROCESS, 0, -20) < 0 || chdir("/") < 0) fail("cannot prepare the process: %m");
   const int ignored[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2, SIGCHLD};
   for (size_t i = 0; i < sizeof ignored / sizeof *ignored; i++) signal(ignored[i], SIG_IGN);
+}
+
+static void on_continue(__attribute__((unused)) int number) {}
+
+// At the shutdown, systemd stops all processes for a moment, and may read the root meanwhile. SIGSTOP cannot be
+// ignored, but a timer can send SIGCONT. There are two, since one whose signal is pending when the stop comes never
+// fires again.
+static void resist_stops(void) {
+  sigaction(SIGCONT, &(struct sigaction){.sa_handler = on_continue, .sa_flags = SA_RESTART}, NULL);
+  for (int second = 1; second <= 2; second++) {
+    struct sigevent event = {.sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGCONT};
+    struct itimerspec times = {.it_value.tv_sec = second, .it_interval.tv_sec = 2};
+    timer_t timer;
+    if (timer_create(CLOCK_MONOTONIC, &event, &timer) < 0 || timer_settime(timer, 0, &times, NULL) < 0)
+      fail("cannot start a timer: %m");
+  }
 }
 
 // Sends the message with one end of a new socket, and serves the other. If the kernel has not noticed the death of the
@@ -133,6 +150,7 @@ static void write_status(void) {
 
 static noreturn void serve_device(void) {
   prctl(PR_SET_NAME, "farm-pack");
+  resist_stops();
   int64_t reconnect_us = 0, keeper_us = 0, status_us = 0;
   for (size_t shown = 0;; run_once()) {
     if (!is_serving_reads() && is_due(reconnect_us)) {
