@@ -86,7 +86,7 @@ const ways: Readonly<Record<string, Way>> = {
     machine: { firmware: 'bios' },
     node: { profile: 'ram' },
     asks: ['bios/ipxe', 'bios/none'],
-    gets: http('/boot/ram.ipxe', ...kernel, 'IMAGE/root.squashfs', '/boot/ram/overlay.tar'),
+    gets: http('/boot/ram.ipxe', ...kernel, 'IMAGE/root.squashfs', '/boot/ram/overlay.tar.gz'),
   },
 };
 

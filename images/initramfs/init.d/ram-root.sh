@@ -129,7 +129,7 @@ mount_overlayfs() {
 # Unpacks this node's files: host name, keys, openmosix.map, the agent.
 unpack_overlay() {
     [ -n "$overlay" ] || return 0
-    fetch "$origin$overlay" /run/farm/overlay.tar && check_signature "$origin$overlay" || return 1
-    failure=$(tar -x -p -f /run/farm/overlay.tar -C /newroot 2>&1) || return 1
-    rm /run/farm/overlay.tar
+    fetch "$origin$overlay.gz" /run/farm/overlay.tar.gz && check_signature "$origin$overlay.gz" || return 1
+    failure=$(tar -x -z -p -f /run/farm/overlay.tar.gz -C /newroot 2>&1) || return 1
+    rm /run/farm/overlay.tar.gz
 }
