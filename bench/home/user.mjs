@@ -17,22 +17,28 @@ export async function mountAt(server, node, path) {
   return { where, root };
 }
 
-async function mountAs(server, number, path, uid) {
-  const { where, root } = await mountAt(server, number, path);
-  const client = await openClient({ ...where, uid });
-
+/** `ask` sends a procedure with its encoded arguments, and returns the results. */
+export function checkedCalls(serverName, ask) {
   async function send(operation, fields, expected = OK) {
-    const reply = await client.ask(nfs, procedures[operation], args[operation](fields));
+    const reply = await ask(procedures[operation], args[operation](fields));
     const status = reply.readUInt32BE(0);
     if (status === expected) return reply;
     throw new Error(
-      `${server.name} answered ${operation} ${fields.name ?? 'of a file'} with ${status}, not ${expected}`,
+      `${serverName} answered ${operation} ${fields.name ?? 'of a file'} with ${status}, not ${expected}`,
     );
   }
 
   /** Sends a call that finds or creates an object, and returns that object's handle. */
   const open = async (operation, fields) => handleIn(operation, await send(operation, fields));
 
+  return { send, open };
+}
+
+async function mountAs(server, number, path, uid) {
+  const { where, root } = await mountAt(server, number, path);
+  const client = await openClient({ ...where, uid });
+
+  const { send, open } = checkedCalls(server.name, (procedure, bytes) => client.ask(nfs, procedure, bytes));
   const info = await send('fsinfo', { handle: root });
   const limit = (offset) => Math.min(transferBytesMax, info.readUInt32BE(afterAttributes(info, 4) + offset));
   return { uid, where, root, send, open, readBytes: limit(0), writeBytes: limit(12), close: client.close };

@@ -60,15 +60,15 @@ async function compare(options: Options, recording: readonly Call[], work: strin
   const image = await scaledImage(images, imagesDirectory(farmDirectory), scale);
   if (image.pack === undefined) console.error(`${image.version} has no boot pack; build it again to get one`);
   await network.build();
-  const calls = withKernel(recording, image.kernelRelease);
+  const recorded = withKernel(recording, image.kernelRelease);
+  const calls = {
+    plain: scaleCalls(recorded, scale),
+    withPack: scaleCalls(withPack(recorded, image.pack?.paths ?? []), scale),
+  };
   const room: Room = {
     network,
     dhcp: new DhcpClients(await network.listenToBroadcasts(dhcpClientPort)),
     pack: image.pack,
-    calls: {
-      plain: scaleCalls(calls, scale),
-      withPack: scaleCalls(withPack(calls, image.pack?.paths ?? []), scale),
-    },
     directory: work,
     log: (line) => appendFileSync(join(logDirectory, 'pcs.log'), `${new Date().toISOString()} ${line}\n`),
   };
@@ -79,8 +79,8 @@ async function compare(options: Options, recording: readonly Call[], work: strin
   /** Returns true if all went well. */
   const measure = async (side: Side, liar?: Host): Promise<boolean> => {
     console.error(`${side.name}: one PC, then ${pcs}`);
-    const single = await runStorm(side, room, { hosts: hosts.slice(0, 1), timeoutSeconds });
-    const storm = await runStorm(side, room, { hosts, liar, slow, timeoutSeconds });
+    const single = await runStorm(side, room, { hosts: hosts.slice(0, 1), calls, timeoutSeconds });
+    const storm = await runStorm(side, room, { hosts, calls, liar, slow, timeoutSeconds });
     const found = [single, storm].flatMap(problems);
     for (const line of found) console.error(line);
     results.push({ single, storm });

@@ -10,6 +10,12 @@ export interface Call {
   readonly bytes?: number;
 }
 
+/** The calls of a PC without the boot pack, and with it. */
+export interface RootCalls {
+  readonly plain: readonly Call[];
+  readonly withPack: readonly Call[];
+}
+
 /** The recording names the modules of the kernel that it was made with. */
 export function withKernel(recording: readonly Call[], release: string): Call[] {
   const modules = '/usr/lib/modules';

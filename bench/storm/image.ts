@@ -67,7 +67,7 @@ function rewriteManifest(directory: string, manifest: ImageManifest): void {
   writeFileSync(join(directory, 'manifest.json'), JSON.stringify({ ...manifest, contents }));
 }
 
-function describe(file: string): { readonly sha256: string; readonly size: number } {
+export function describe(file: string): { readonly sha256: string; readonly size: number } {
   const content = readFileSync(file);
   return { sha256: createHash('sha256').update(content).digest('hex'), size: content.length };
 }

@@ -9,11 +9,10 @@ export const isIsolated = process.env[marker] !== undefined;
 
 /** Linux has one neighbour table for all namespaces, and by default it starts to drop entries at this size. */
 const defaultNeighbourLimit = 512;
-const neighboursPerPc = 32;
 const neighbourLimits = ['gc_thresh2', 'gc_thresh3'].map((name) => `/proc/sys/net/ipv4/neigh/default/${name}`);
 
-/** Returns the exit status. */
-export async function runIsolated(pcCount: number): Promise<number> {
+/** Returns the exit status. `neighboursPerPc` is the number of hosts that each PC talks to. */
+export async function runIsolated(pcCount: number, neighboursPerPc = 32): Promise<number> {
   const restore = raiseNeighbourLimits(pcCount * neighboursPerPc);
   try {
     const namespaces = ['--net', '--mount', '--pid', '--fork', '--kill-child', '--mount-proc'];

@@ -48,26 +48,24 @@ const procedures: Readonly<Record<string, Procedure>> = {
   pathconf: { number: 20 },
 };
 
-/** `root` is the value of farm.root. Returns the number of calls that were skipped because their file is missing. */
-export async function replayBoot(pc: Host, root: string, calls: readonly Call[], signal: AbortSignal): Promise<number> {
-  const [, server = '', path = ''] = /^([^:]+):([^,]+)/.exec(root) ?? [];
-  const port = Number(/,port=(\d+)/.exec(root)?.[1] ?? nfsPort);
-  const mountPort = Number(/,mountport=(\d+)/.exec(root)?.[1] ?? port);
-  const withClient = async <Result>(to: number, use: (client: Nfs3Client) => Promise<Result>): Promise<Result> => {
+export interface Mount extends Disposable {
+  readonly client: Nfs3Client;
+  readonly handle: Buffer;
+}
+
+/** `source` has the form of farm.root. The connection also ends when `signal` aborts. */
+export async function mountNfs(pc: Host, source: string, signal: AbortSignal): Promise<Mount> {
+  const [, server = '', path = ''] = /^([^:]+):([^,]+)/.exec(source) ?? [];
+  const port = Number(/,port=(\d+)/.exec(source)?.[1] ?? nfsPort);
+  const mountPort = Number(/,mountport=(\d+)/.exec(source)?.[1] ?? port);
+  const connect = async (to: number) => {
     const socket = await connectFrom(pc, server, to, signal, nextReservedPort(pc));
-    try {
-      return await use(new Nfs3Client(exchangeOver(socket)));
-    } finally {
-      socket.destroy();
-    }
+    return { client: new Nfs3Client(exchangeOver(socket)), [Symbol.dispose]: () => void socket.destroy() };
   };
-  const { status, handle } = await withClient(mountPort, (client) => client.mount(path));
+  using mounter = await connect(mountPort);
+  const { status, handle } = await mounter.client.mount(path);
   if (handle === undefined) throw new Error(`MOUNT failed with status ${status}`);
-  return withClient(port, async (client) => {
-    const replay = new Replay(client, handle);
-    const made = await inParallel(calls, callsInFlight, (call) => replay.make(call));
-    return made.filter((wasMade) => !wasMade).length;
-  });
+  return { ...(await connect(port)), handle };
 }
 
 const lastReservedPorts = new Map<Host, number>();
@@ -106,18 +104,24 @@ function exchangeOver(socket: Socket): Exchange {
     });
 }
 
-class Replay {
+export class Replay {
   private readonly client: Nfs3Client;
   /** By path; undefined if there is no such file. */
   private readonly handles = new Map<string, Promise<Buffer | undefined>>();
 
-  constructor(client: Nfs3Client, root: Buffer) {
+  constructor({ client, handle }: Mount) {
     this.client = client;
-    this.handles.set('/', Promise.resolve(root));
+    this.handles.set('/', Promise.resolve(handle));
+  }
+
+  /** Returns the number of calls that were skipped because their file is missing. */
+  async makeAll(calls: readonly Call[]): Promise<number> {
+    const made = await inParallel(calls, callsInFlight, (call) => this.make(call));
+    return made.filter((wasMade) => !wasMade).length;
   }
 
   /** Returns false if the call's file is missing. */
-  async make(call: Call): Promise<boolean> {
+  private async make(call: Call): Promise<boolean> {
     if (call.name !== undefined) {
       await this.lookUp(join(call.path, call.name));
       return true;

@@ -3,14 +3,14 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { errorMessage } from '../../src/base/errors.ts';
-import type { Call } from './calls.ts';
+import type { RootCalls } from './calls.ts';
 import type { DhcpClients } from './dhcp.ts';
 import { withHttp } from './http.ts';
 import { nicModule, type Pack } from './image.ts';
 import { farmUrl, type Menu, packUrl, parseMenu } from './menu.ts';
 import { killProcessesIn } from './namespace.ts';
 import { type Host, type Network, receivedBytes } from './network.ts';
-import { replayBoot } from './nfs.ts';
+import { mountNfs, Replay } from './nfs.ts';
 import { getPack } from './pack.ts';
 import { readByTftp } from './tftp.ts';
 
@@ -19,7 +19,6 @@ export interface Room {
   readonly network: Network;
   readonly dhcp: DhcpClients;
   readonly pack: Pack | undefined;
-  readonly calls: { readonly plain: readonly Call[]; readonly withPack: readonly Call[] };
   /** For the PCs' files and log. */
   readonly directory: string;
   readonly log: (line: string) => void;
@@ -43,9 +42,9 @@ export class Pc {
   readonly retries = { dhcp: 0, tftp: 0, http: 0 };
   /** Recorded calls whose file this root lacks. */
   skippedCalls = 0;
-  private readonly host: Host;
+  readonly host: Host;
   private readonly room: Room;
-  private readonly signal: AbortSignal;
+  readonly signal: AbortSignal;
 
   /** When `signal` aborts, the PC gives up. */
   constructor(host: Host, room: Room, signal: AbortSignal) {
@@ -54,20 +53,16 @@ export class Pc {
     this.signal = signal;
   }
 
-  /** A PC that `losesPower` is switched off while it downloads the pack. With `alwaysLoads` it asks no advice. */
-  async boot({ losesPower = false, alwaysLoads = false } = {}): Promise<Outcome> {
+  /** A PC that `losesPower` is switched off while it downloads the pack. */
+  async boot(calls: RootCalls, { losesPower = false, alwaysLoads = false } = {}): Promise<Outcome> {
     try {
-      const menu = await this.runFirmware();
-      await this.persist('dhcp', () => this.lease('initramfs'));
-      await this.report(menu, '/stage?stage=initramfs');
-      await this.report(menu, `/modules?names=${nicModule}`);
-      const offered = packUrl(menu);
-      const pack = offered !== undefined && (alwaysLoads || !(await this.isAlone(offered))) ? offered : undefined;
+      const menu = await this.startInitramfs();
+      const pack = await this.choosePack(menu, alwaysLoads);
       if (pack !== undefined && losesPower) return await this.switchOffDuringDownload(pack);
       if (pack !== undefined) await this.downloadPack(pack, await this.fetchPieceList(pack));
       await this.report(menu, '/stage?stage=root');
-      const calls = pack === undefined ? this.room.calls.plain : this.room.calls.withPack;
-      this.skippedCalls = await replayBoot(this.host, menu.args.get('farm.root') ?? '', calls, this.signal);
+      using root = await mountNfs(this.host, menu.args.get('farm.root') ?? '', this.signal);
+      this.skippedCalls = await new Replay(root).makeAll(pack === undefined ? calls.plain : calls.withPack);
       this.reached.set('up', performance.now());
       await this.report(menu, '/stage?stage=up');
       return { kind: 'up' };
@@ -76,6 +71,21 @@ export class Pc {
       this.log(`gave up: ${reason}`);
       return { kind: 'gave up', reason };
     }
+  }
+
+  /** Runs the boot until the initramfs has its network. */
+  async startInitramfs(): Promise<Menu> {
+    const menu = await this.runFirmware();
+    await this.persist('dhcp', () => this.lease('initramfs'));
+    await this.report(menu, '/stage?stage=initramfs');
+    await this.report(menu, `/modules?names=${nicModule}`);
+    return menu;
+  }
+
+  /** Returns the boot pack that the PC should load. With `alwaysLoads` it asks no advice. */
+  async choosePack(menu: Menu, alwaysLoads = false): Promise<URL | undefined> {
+    const offered = packUrl(menu);
+    return offered !== undefined && (alwaysLoads || !(await this.isAlone(offered))) ? offered : undefined;
   }
 
   /** The ROM and iPXE. They give up for good until they have a menu, which retries by itself. */
@@ -116,7 +126,7 @@ export class Pc {
   }
 
   /** Like a node, it goes on if the report fails. */
-  private async report(menu: Menu, path: string): Promise<void> {
+  async report(menu: Menu, path: string): Promise<void> {
     const url = farmUrl(menu, path);
     if (url === undefined) return;
     await withHttp(this.host, this.signal, (http) => http.discard(url)).catch((error: unknown) =>
@@ -130,13 +140,13 @@ export class Pc {
   }
 
   /** Returns the name of the file. */
-  private async fetchPieceList(pack: URL): Promise<string> {
+  async fetchPieceList(pack: URL): Promise<string> {
     const file = join(this.room.directory, `${this.host.address}.pieces`);
     writeFileSync(file, await withHttp(this.host, this.signal, (http) => http.read(new URL(`${pack}.pieces`))));
     return file;
   }
 
-  private async downloadPack(pack: URL, piecesFile: string): Promise<void> {
+  async downloadPack(pack: URL, piecesFile: string): Promise<void> {
     const sha256 = await getPack(this.host, pack, piecesFile, (line) => this.log(line));
     if (sha256 !== this.room.pack?.sha256) throw new Error('farm-pack wrote a wrong pack');
     this.reached.set('pack', performance.now());
@@ -161,7 +171,7 @@ export class Pc {
     return { kind: 'switched off', midDownload: result.status === 'rejected' };
   }
 
-  private log(line: string): void {
+  log(line: string): void {
     this.room.log(`${this.host.address}: ${line}`);
   }
 }

@@ -11,30 +11,39 @@ import { tagClient } from '../../src/config/farm.ts';
 import { Images } from '../../src/image-store/images.ts';
 import { LiveFarm } from '../../src/overlays/live.ts';
 import { writeRoot } from '../boot/peer-root.ts';
-import { ganeshaConf } from '../support/ganesha.ts';
+import { type GaneshaSettings, ganeshaConf } from '../support/ganesha.ts';
 import { type Image, loaderFile } from './image.ts';
 import { type Host, nic, prefix, serverAddress } from './network.ts';
 import { type Side, type SideParts, startProgram } from './side.ts';
 
 /** nfs-ganesha cannot serve MOUNT on the NFS port. */
-const mountPort = 20_048;
+export const mountPort = 20_048;
 const ipv6Prefix = 'fd00:11::';
 /** More than the largest room needs. */
 const maxConnections = 8192;
 
 /** The root is a node's view of the farm. */
-export async function peerSide({ farmDirectory, work, logDirectory, image, network }: SideParts): Promise<Side> {
+export async function peerSide({ farmDirectory, ...parts }: SideParts): Promise<Side> {
+  const path = join(parts.work, 'node-root');
+  await writeNodeRoot(farmDirectory, parts.image, path);
+  return peerServers(parts, { path, access: 'RO' });
+}
+
+/** The PCs mount `exports.path` as their root. */
+export async function peerServers(
+  { work, logDirectory, image, network }: Omit<SideParts, 'farmDirectory'>,
+  exports: Pick<GaneshaSettings, 'path' | 'otherPaths' | 'access'>,
+): Promise<Side> {
   const directory = join(work, 'peers');
   const { server } = network;
   const at = (name: string): string => join(directory, name);
   mkdirSync(at('files/loaders'), { recursive: true });
   for (const name of [loaderFile, 'kernel', 'initramfs'])
     copyFileSync(join(image.directory, name), at(`files/${name}`));
-  await writeNodeRoot(farmDirectory, image, at('root'));
-  writeFileSync(at('files/boot.ipxe'), menu(at('root')));
+  writeFileSync(at('files/boot.ipxe'), menu(exports.path));
   writeFileSync(at('dnsmasq.conf'), dnsmasqConf(at('files'), network.pcs));
   writeFileSync(at('nginx.conf'), nginxConf(directory));
-  writeFileSync(at('ganesha.conf'), ganeshaConf({ path: at('root'), access: 'RO', mountPort, maxConnections }));
+  writeFileSync(at('ganesha.conf'), ganeshaConf({ ...exports, mountPort, maxConnections }));
   // dnsmasq sends router advertisements only on an interface that has an address in their prefix.
   await server.namespace.batch('ip', [`address add ${ipv6Prefix}1/64 dev ${nic} nodad`]);
   const start = (words: readonly string[], ready: RegExp): Promise<void> =>

@@ -1,6 +1,7 @@
 // One run: starts a side's server, switches PCs on at the same moment, and waits for all of them.
 import { setMaxListeners } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
+import type { RootCalls } from './calls.ts';
 import { Liar } from './liar.ts';
 import { packUrl } from './menu.ts';
 import { killProcessesIn } from './namespace.ts';
@@ -14,6 +15,7 @@ const powerOnIntervalMs = 1;
 
 export interface StormOptions {
   readonly hosts: readonly Host[];
+  readonly calls: RootCalls;
   /** With it, this node serves wrong bytes, and every third PC is switched off while it downloads the pack. */
   readonly liar?: Host | undefined;
   /** This PC gets a slow link, and is the first to download the pack. Its own boot is not timed. */
@@ -33,7 +35,7 @@ export interface Storm extends Usage {
 }
 
 export async function runStorm(side: Side, room: Room, options: StormOptions): Promise<Storm> {
-  const { hosts, timeoutSeconds } = options;
+  const { hosts, calls, timeoutSeconds } = options;
   const { network } = room;
   const timeout = new AbortController();
   setMaxListeners(0, timeout.signal);
@@ -44,7 +46,7 @@ export async function runStorm(side: Side, room: Room, options: StormOptions): P
     killProcessesIn(hosts.map(({ namespace }) => namespace));
   }, timeoutSeconds * 1000);
   const liar = options.liar === undefined ? undefined : await startLiar(options.liar, room, timeout.signal);
-  if (options.slow !== undefined) await startSlowPc(options.slow, room, timeout.signal);
+  if (options.slow !== undefined) await startSlowPc(options.slow, room, calls, timeout.signal);
 
   const bytesBefore = await network.serverBytes();
   const meter = new UsageMeter(network.server.namespace);
@@ -55,7 +57,7 @@ export async function runStorm(side: Side, room: Room, options: StormOptions): P
       const pc = new Pc(host, room, timeout.signal);
       const losesPower = liar !== undefined && index % 3 === 1;
       // A single PC stands for the first of a room, which gets the pack from the server.
-      return { pc, outcome: await pc.boot({ losesPower, alwaysLoads: hosts.length === 1 }) };
+      return { pc, outcome: await pc.boot(calls, { losesPower, alwaysLoads: hosts.length === 1 }) };
     }),
   );
   const usage = meter.stop();
@@ -78,10 +80,10 @@ async function startLiar(host: Host, room: Room, signal: AbortSignal): Promise<L
 }
 
 /** Returns when the PC has its initramfs. It continues until the run is over. */
-async function startSlowPc(host: Host, room: Room, signal: AbortSignal): Promise<void> {
+async function startSlowPc(host: Host, room: Room, calls: RootCalls, signal: AbortSignal): Promise<void> {
   await room.network.slowDown(host);
   const pc = new Pc(host, room, signal);
-  const outcome = pc.boot({ alwaysLoads: true });
+  const outcome = pc.boot(calls, { alwaysLoads: true });
   while (!pc.reached.has('initramfs')) {
     const ended = await Promise.race([outcome, delay(100)]);
     if (ended?.kind === 'gave up') throw new Error(`the slow PC gave up: ${ended.reason}`);
@@ -89,7 +91,7 @@ async function startSlowPc(host: Host, room: Room, signal: AbortSignal): Promise
 }
 
 /** Ends the server and all peers, and plugs every PC in again. */
-async function reset(network: Network): Promise<void> {
+export async function reset(network: Network): Promise<void> {
   const namespaces = [network.server, ...network.pcs].map(({ namespace }) => namespace);
   for (let attempt = 0; killProcessesIn(namespaces) > 0; attempt += 1) {
     if (attempt === 600) throw new Error('the processes of the run do not end');

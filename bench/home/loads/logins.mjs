@@ -1,24 +1,17 @@
 // A room starts Firefox for the first time: every user replays a recording in an empty home, without its pauses.
+import { withOverlaps } from '../../support/overlaps.ts';
 import { readRecording } from '../recording.mjs';
 import { secondsOf } from '../timing.mjs';
 import { withUsers } from '../user.mjs';
 
-/** Sends each call as soon as all replies have come that preceded it in the recording. */
-async function replay(user, calls) {
+async function replay(user, /** @type {any[]} */ calls) {
   const handles = [user.home];
   const send = async ({ operation, object, to, made, status, ...rest }) => {
     const fields = { ...rest, handle: handles[object], to: handles[to] };
     if (made === undefined) await user.send(operation, fields, status);
     else handles[made] = await user.open(operation, fields);
   };
-  const due = calls.map(() => []);
-  for (const [index, call] of calls.entries()) {
-    const reply = send(call);
-    // A failure is thrown when its reply is due.
-    reply.catch(() => {});
-    due[Math.min(index + (call.overlap ?? 0), calls.length - 1)].push(reply);
-    await Promise.all(due[index]);
-  }
+  await withOverlaps(calls, send);
 }
 
 export const loginCalls = (sizes) =>
