@@ -12,6 +12,7 @@ export interface ConnectionLimits {
 }
 
 const busyLogIntervalMs = 1000;
+const firstUserPort = 1024;
 
 /** Returns a `connection` handler. With `behindProxy`, loopback is exempt from the per-client limit. */
 export function limitConnections(
@@ -26,7 +27,9 @@ export function limitConnections(
   let busyAt = Number.NEGATIVE_INFINITY;
   return (socket) => {
     const client = socket.remoteAddress ?? 'local';
-    const before = ofClient.get(client) ?? 0;
+    // Only root can bind these ports. Its connection for a streamed root must not wait for those of the node's users.
+    const key = (socket.remotePort ?? firstUserPort) < firstUserPort ? `${client} root` : client;
+    const before = ofClient.get(key) ?? 0;
     const maxForClient =
       behindProxy && isLoopback(ipv4FromPeer(client)) ? limits.connections : limits.connectionsPerClient;
     if (connections >= limits.connections || before >= maxForClient) {
@@ -39,12 +42,12 @@ export function limitConnections(
       return;
     }
     connections += 1;
-    ofClient.set(client, before + 1);
+    ofClient.set(key, before + 1);
     socket.once('close', () => {
       connections -= 1;
-      const left = (ofClient.get(client) ?? 1) - 1;
-      if (left === 0) ofClient.delete(client);
-      else ofClient.set(client, left);
+      const left = (ofClient.get(key) ?? 1) - 1;
+      if (left === 0) ofClient.delete(key);
+      else ofClient.set(key, left);
     });
   };
 }

@@ -24,13 +24,15 @@ void watch(struct connection *connection, int fd, void (*handle)(struct connecti
   if (epoll_ctl(epoll_fd(), EPOLL_CTL_ADD, fd, &event) < 0) fail("epoll_ctl: %m");
 }
 
-// Until the connection is made, reads and writes only wait.
-bool connect_to(struct connection *connection, struct sockaddr_in to, void (*handle)(struct connection *)) {
+// Until the connection is made, reads and writes only wait. With port 0, the kernel chooses one.
+bool connect_from(struct connection *connection, int port, struct sockaddr_in to, void (*handle)(struct connection *)) {
   int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (fd < 0) return false;
   set_option(fd, IPPROTO_TCP, TCP_NODELAY, 1);
   watch(connection, fd, handle);
-  if (connect(fd, &to, sizeof to) == 0 || errno == EINPROGRESS) return true;
+  struct sockaddr_in from = {.sin_family = AF_INET, .sin_port = htons(port)};
+  if ((port == 0 || bind(fd, &from, sizeof from) == 0) && (connect(fd, &to, sizeof to) == 0 || errno == EINPROGRESS))
+    return true;
   disconnect(connection);
   return false;
 }

@@ -27,6 +27,8 @@
 #define MIN_TYPICAL_US MS
 // A peer has lost when it takes this many times as long as the server. A node's own slow link or CPU delays both.
 #define CLEAR_FACTOR 3
+// A race that has lasted through an outage of the server ends this long after the server's reply.
+#define MAX_GRACE_US (500 * MS)
 // The pause doubles each time that a peer is avoided or tested, and shrinks with each quick reply.
 #define FIRST_PAUSE_US SECOND
 #define MAX_PAUSE_US (600 * SECOND)
@@ -201,7 +203,7 @@ static void handle_peer(struct connection *connection) {
 
 static void call(struct peer *peer) {
   struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(PEER_PORT), .sin_addr.s_addr = peer->address};
-  if (peer->connection.is_open || !connect_to(&peer->connection, to, handle_peer)) return;
+  if (peer->connection.is_open || !connect_from(&peer->connection, 0, to, handle_peer)) return;
   end_when_silent(&peer->connection);
   post(&peer->exchange.outbox, file.id, sizeof file.id);
 }
@@ -282,8 +284,10 @@ bool ask_peer(uint32_t piece) {
 }
 
 void note_piece_from_server(uint32_t piece) {
-  if (race.peer != NULL && piece == race.piece && race.end_us == 0)
-    race.end_us = race.start_us + CLEAR_FACTOR * (now_us() - race.start_us);
+  if (race.peer == NULL || piece != race.piece || race.end_us != 0) return;
+  int64_t now = now_us();
+  bool is_owed = request_for(&race.peer->exchange, piece) != NULL;
+  race.end_us = is_owed ? MIN(race.start_us + CLEAR_FACTOR * (now - race.start_us), now + MAX_GRACE_US) : now;
 }
 
 static void end_race(void) {
@@ -300,15 +304,19 @@ static void watch_lateness(struct peer *peer) {
     const struct request *request = &exchange->requests[i];
     if (listener.is_awaited(request->piece) && is_due(request->sent_us + limit_us / 2)) ask_server(request->piece);
   }
-  int64_t late_since_us = MIN(exchange->requests[0].sent_us, exchange->busy_since_us - exchange->debt_us);
+  const struct request *oldest = exchange->requests;
+  while (is_damaged_on_server(oldest->piece))
+    if (++oldest == exchange->requests + exchange->count) return;
+  int64_t late_since_us = MIN(oldest->sent_us, exchange->busy_since_us - exchange->debt_us);
   if (race.peer != NULL || !is_due(late_since_us + limit_us)) return;
-  race = (struct race){.peer = peer, .piece = exchange->requests[0].piece, .start_us = now_us()};
+  race = (struct race){.peer = peer, .piece = oldest->piece, .start_us = now_us()};
   ask_server(race.piece);
 }
 
 // Sends what has been asked since the last call.
 void tend_peers(void) {
   tend_tracker();
+  if (race.peer != NULL && is_damaged_on_server(race.piece)) race = (struct race){0};
   if (race.end_us != 0 && is_due(race.end_us)) end_race();
   for (bool has_lost_one = true; has_lost_one;) {
     has_lost_one = false;

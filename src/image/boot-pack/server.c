@@ -14,6 +14,9 @@
 // farm's server allows 32 (src/boot/http/server.ts), and 16 pieces in each (src/server/piece-files.ts).
 #define MAX_REQUESTS 12
 #define MAX_PIECES_PER_REQUEST 4
+// These are below the port of the peers (peers.h).
+#define FIRST_SOURCE_PORT 600
+#define LAST_SOURCE_PORT 613
 // A server that has lost its power sends no reset.
 #define STALL_US (10 * SECOND)
 #define RETRY_US SECOND
@@ -63,6 +66,8 @@ void ask_server(uint32_t piece) {
 }
 
 bool is_asked_of_server(uint32_t piece) { return states[piece] != UNASKED; }
+
+bool is_damaged_on_server(uint32_t piece) { return states[piece] == DAMAGED; }
 
 int64_t server_latency_us(void) { return now_us() - measured_us < LATENCY_LIFETIME_US ? latency_us : 0; }
 
@@ -154,6 +159,14 @@ static bool post_request(void) {
   return true;
 }
 
+// The server counts the connections from root's ports apart, so that a user who opens many cannot stall the root. A
+// process that serves only a pack may not bind one.
+static bool open_session(void) {
+  for (int port = FIRST_SOURCE_PORT; port <= LAST_SOURCE_PORT; port++)
+    if (connect_from(&session.connection, port, file.server, handle_session)) return true;
+  return connect_from(&session.connection, 0, file.server, handle_session);
+}
+
 static void repeat_damaged(void) {
   damaged_retry_us = 0;
   for (uint32_t piece = 0; piece < file.pieces; piece++) {
@@ -167,7 +180,7 @@ static void repeat_damaged(void) {
 void tend_server(void) {
   if (damaged_retry_us != 0 && is_due(damaged_retry_us)) repeat_damaged();
   while (queued > 0 && is_due(retry_us)) {
-    if (session.connection.is_open || connect_to(&session.connection, file.server, handle_session)) {
+    if (session.connection.is_open || open_session()) {
       while (sent < queued && session.request_count < MAX_REQUESTS && post_request()) continue;
       if (flush(&session.connection, &session.outbox)) {
         if (!is_due(session.heard_us + STALL_US)) return;

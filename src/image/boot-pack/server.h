@@ -11,5 +11,6 @@ struct server_listener {
 void start_server(struct server_listener listener);
 void ask_server(uint32_t piece);
 bool is_asked_of_server(uint32_t piece);
+bool is_damaged_on_server(uint32_t piece);
 int64_t server_latency_us(void);
 void tend_server(void);

@@ -70,7 +70,7 @@ static void announce(void) {
   outbox.length = snprintf(outbox.bytes, sizeof outbox.bytes,
                            "GET %s.peers HTTP/1.1\r\nHost: %s:%d\r\nUser-Agent: farm-pack\r\nConnection: close\r\n\r\n",
                            file.path, inet_ntoa(file.server.sin_addr), ntohs(file.server.sin_port));
-  if (!connect_to(&connection, file.server, handle)) finish(false);
+  if (!connect_from(&connection, 0, file.server, handle)) finish(false);
 }
 
 void tend_tracker(void) {

@@ -249,6 +249,18 @@ function reclaim(pid: number, size: number): void {
   execFileSync('perl', ['-e', script, String(pid), start ?? '', String(mapped)]);
 }
 
+test("a stream reaches the server although the node's users have all the connections that they may", async () => {
+  const { stream, bytes } = await newPack();
+  const hold = /* bash */ 'for _ in {1..80}; do exec {fd}<>/dev/tcp/10.11.0.1/80; done; echo "$fd"; read -r';
+  const user = spawn('ip', ['netns', 'exec', pc(1), 'bash', '-c', hold]);
+  await once(user.stdout, 'data');
+  const reader = stream(1);
+  expect(await reader.read(0, 512)).toEqual(bytes.subarray(0, 512));
+  expect(await reader.end()).not.toContain('reads wait');
+  user.stdin.end();
+  await once(user, 'exit');
+});
+
 test('a read waits for a server that is away, and for a piece that is damaged there', async () => {
   const { stream, bytes, file } = await newPack();
   writeFileSync(file, Buffer.from(bytes).fill(0, 2_000_000, 2_000_010));
