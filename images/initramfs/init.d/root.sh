@@ -34,7 +34,7 @@ try_root() {
             mount_nfs
             ;;
         *)
-            failure="the kernel command line has no farm.root=ADDRESS:PATH or farm.root=ram:URL, and DHCP no root-path (it is: $root)"
+            failure="the kernel command line has no farm.root=ADDRESS:PATH, ram:URL or stream:URL, and DHCP no root-path (it is: $root)"
             false
             ;;
     esac

@@ -10,10 +10,8 @@ stream_root() {
     parse_packed_root
     [ -n "$stream_device" ] && [ "$streamed_url" = "$url" ] || attach_stream || return 1
     mkdir -p /run/farm/below /run/farm/writes
-    # Users can write to /var/tmp, and must not fill the place where accounts and keys are replaced.
-    mount_overlayfs "$stream_device" ro size=25% &&
-        mount_scratch /newroot/var/tmp && unpack_overlay && return 0
-    umount /newroot/var/tmp /newroot /run/farm/writes /run/farm/below 2>/dev/null
+    mount_overlayfs "$stream_device" ro size=25% && mount_scratch && unpack_overlay && return 0
+    umount -l /newroot /run/farm/writes /run/farm/below 2>/dev/null
     return 1
 }
 
@@ -34,7 +32,11 @@ attach_stream() {
     streamed_url=$url
 }
 
+# Users can fill these directories, and must not take the room in which accounts and keys are replaced.
 mount_scratch() {
-    [ -d "$1" ] && [ ! -L "$1" ] || return 0
-    failure=$(mount -t tmpfs -o nosuid,nodev,mode=1777,size=25% tmpfs "$1" 2>&1)
+    for directory in /newroot/tmp /newroot/var/tmp /newroot/var/spool/cups; do
+        [ -d "$directory" ] && [ ! -L "$directory" ] || continue
+        options=$(stat -c mode=%a,uid=%u,gid=%g "$directory")
+        failure=$(mount -t tmpfs -o "nosuid,nodev,size=25%,$options" tmpfs "$directory" 2>&1) || return 1
+    done
 }
