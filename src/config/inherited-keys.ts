@@ -144,9 +144,10 @@ export function inheritedFields(texts: readonly BootText[]): InheritedFields {
   for (const { key, field, inherit } of declarations)
     fields[field] = inherit(texts.map((text) => text[key]).filter((value) => value !== undefined));
   // A streamed root always forgets, so it gives way to a `forget` that keeps something and is at least as specific.
+  // Otherwise its node forgets also when it boots a version that cannot be streamed, and so has a private tree.
   const { forget } = texts.find((text) => text.forget !== undefined || text.root !== undefined) ?? {};
   const keeps = forget === false || (typeof forget === 'object' && forget.except.length > 0);
-  if (fields['root'] === 'stream' && keeps) fields['root'] = 'nfs';
+  if (fields['root'] === 'stream') Object.assign(fields, keeps ? { root: 'nfs' } : { forget: { except: [] } });
   return fields as InheritedFields;
 }
 

@@ -26,7 +26,7 @@ import { manifestOf, storedVersion } from './stored-images.ts';
 export type ImageVersion = string;
 
 /** An ability that an initramfs may lack, because of its kernel or a build without a compiler. */
-export type InitramfsFeature = 'usesPeers' | 'streamsRoot' | 'opensTunnel' | 'makesBond';
+export type InitramfsFeature = 'usesPeers' | 'opensTunnel' | 'makesBond';
 
 /** This pattern also prevents path traversal. */
 const versionPattern = /^[a-z0-9][a-z0-9._-]*\/[0-9a-f]{12}$/;
@@ -40,7 +40,7 @@ export interface PackedRoot {
   readonly bytes: number;
   /** False if it has closed files, so that only a booting node may get it. */
   readonly isPublic: boolean;
-  /** The checksum of its piece list. Absent if the version's initramfs cannot stream it. */
+  /** The checksum of its piece list. Absent if the version's initramfs cannot stream a root. */
   readonly piecesSha256?: string | undefined;
 }
 

@@ -43,7 +43,7 @@ export interface BootSources {
   readonly moduleArgs?: (node: Node, version: string) => readonly string[];
 }
 
-/** Returns undefined if the image is not built, or lacks what the node's kind of root needs. */
+/** Returns undefined if the image is not built, or lacks the packed root that a RAM root needs. */
 export function bootPlan(farm: Farm, node: Node, sources: BootSources): BootPlan | undefined {
   const { profile, network } = node;
   const chosen = sources.version?.(node) ?? sources.images.current(profile.image);
@@ -101,9 +101,9 @@ function partialInitramfsOf(node: Node, version: string, sources: BootSources): 
 }
 
 function noPlanReason({ profile: { name, image, root } }: Node): string {
-  const unbuilt = `its image ${image} is not built`;
-  if (root === 'nfs') return unbuilt;
-  return `${unbuilt}, or ${root === 'ram' ? 'has no squashfs' : 'cannot be streamed'}, which profile ${name} needs`;
+  return root === 'ram'
+    ? `its image ${image} is not built, or has no squashfs, which profile ${name} needs`
+    : `its image ${image} is not built`;
 }
 
 function rootOf(
@@ -113,11 +113,13 @@ function rootOf(
   { packedRoot, parts }: BootSources,
 ): BootPlan['root'] | undefined {
   const hasPieces = (file: string): boolean => parts?.hasPieces(`${image.name}/${image.version}`, file) === true;
-  if (kind === 'nfs') return hasPieces(bootPackFile) ? { kind, pack: bootPackFile } : { kind };
-  const packed = packedRoot?.(image);
+  const packed = kind === 'nfs' ? undefined : packedRoot?.(image);
+  if (kind === 'stream' && packed?.isPublic && packed.piecesSha256 !== undefined)
+    return { kind, file: packed.file, piecesSha256: packed.piecesSha256 };
+  // One change of an image must not leave a room with nothing to boot. Doctor says why it is not streamed.
+  if (kind !== 'ram') return hasPieces(bootPackFile) ? { kind: 'nfs', pack: bootPackFile } : { kind: 'nfs' };
   if (packed === undefined) return undefined;
-  const { isPublic, piecesSha256, ...file } = packed;
-  if (kind === 'stream') return isPublic && piecesSha256 ? { kind, file: file.file, piecesSha256 } : undefined;
+  const { isPublic, piecesSha256: _, ...file } = packed;
   // Peers serve anybody, and outside the tunnels.
   if (!isPublic) return { kind, ...file, server: trustOf(farm).serverAddress(network) };
   return { kind, ...file, fromPeers: hasPieces(file.file) };

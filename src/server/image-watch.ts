@@ -14,7 +14,6 @@ import { squashfsFile } from '../image/manifest.ts';
 import type { ImageProblems } from '../image-store/image-faults.ts';
 import type { Images } from '../image-store/images.ts';
 import { makeImageHint } from '../image-store/make-image-hint.ts';
-import { lackFor } from '../image-store/root-kinds.ts';
 import { imagesOf } from '../overlays/file-owners.ts';
 import { overlayLayout } from '../overlays/layout.ts';
 import type { FollowedFarm, Published } from '../overlays/live.ts';
@@ -102,13 +101,12 @@ export class ImageWatch {
       if (isUnreported(error)) log('error', 'image.damaged', { image, error, hint });
     for (const { file, error, hint, kept } of faults.misplaced)
       if (isUnreported(error)) log('error', 'config.rejected', { file, error, hint, kept });
+    const inMemory = imagesOf(nodes.filter(({ profile }) => profile.root === 'ram'));
     for (const image of imagesOf(nodes).filter((name) => !faults.damaged.some((each) => each.image === name))) {
       const version = images.current(image);
       const hint = makeImageHint(this.live.directory, image);
       if (version === undefined && isUnreported(image)) log('warn', 'image.missing', { image, remedy: hint });
-      if (version === undefined) continue;
-      const kinds = new Set(nodes.flatMap(({ profile }) => (profile.image === image ? profile.root : [])));
-      const lacksRoot = kinds.values().some((kind) => lackFor(kind, () => images.packedRoot(version)) !== undefined);
+      const lacksRoot = version !== undefined && inMemory.includes(image) && images.packedRoot(version) === undefined;
       if (lacksRoot && isUnreported(version)) log('warn', 'image.no-ram-root', { image, version, remedy: hint });
     }
   }

@@ -32,12 +32,13 @@ export class PieceFiles {
 
   /** Returns undefined unless this is a request for pieces of a public file that exists. */
   async answer({ method, path, headers }: HttpRequest): Promise<HttpResponse | undefined> {
-    if (method !== 'GET' || headers['user-agent'] !== 'farm-pack') return undefined;
     const [, version, name] = piecePath.exec(path) ?? [];
+    if (version === undefined || name === undefined) return undefined;
+    if (method !== 'GET' || headers['user-agent'] !== 'farm-pack') return undefined;
     const [, start, end] = /^bytes=(\d{1,12})-(\d{1,12})$/.exec(headers.range ?? '') ?? [];
     const first = Number(start);
     const length = Number(end) + 1 - first;
-    if (version === undefined || name === undefined || !(length > 0 && length <= maxRangeBytes)) return undefined;
+    if (!(length > 0 && length <= maxRangeBytes)) return undefined;
     return await this.disk.run(async () => {
       const file = this.files.get(`${version}/${name}`) ?? (await this.open(version, name));
       if (file === undefined || first + length > file.stats.size) return undefined;

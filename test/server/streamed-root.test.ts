@@ -55,12 +55,11 @@ test('the kernel gets the checksum of the piece list, and the overlay of the sam
 
 test.each([
   [{ initramfs: {} }, 'has no initramfs with farm-pack and the module nbd'],
-  [{ bootFiles: {} }, 'has no squashfs'],
   [{ mode: 0o600 }, 'has files in its squashfs that not everybody may read'],
-])('an image with %j is not booted, and doctor says why', async (image, lack) => {
-  const { plan, farm } = await streamingFarm({ image });
-  expect(plan).toBeUndefined();
-  expect(streamingFindings(farm)).toMatchObject([{ state: 'bad', message: expect.stringContaining(lack) }]);
+])('an image with %j is read by NFS, and doctor says why', async (image, lack) => {
+  const { plan, farm, n1 } = await streamingFarm({ image });
+  expect([plan?.root.kind, n1.profile.forget]).toEqual(['nfs', { except: [] }]);
+  expect(streamingFindings(farm)).toMatchObject([{ state: 'warn', message: expect.stringContaining(lack) }]);
 });
 
 test.each([
@@ -100,15 +99,15 @@ test("a version is in use from the boot that streams it until the node's next bo
     expect(nodeFile({ live, images, ramRoots, access, sessions, streamedRoots }, request, address)?.kind).toBe('bytes');
   };
   await serve(fetchOverlay); // by a user of the node
-  expect(readStreamedRoots(directory).get(address)).toBeUndefined();
+  expect(readStreamedRoots(directory).get(address)?.version).toBeUndefined();
   await serve((tracker) => {
     tracker.registeredKey(n1, 'key');
     fetchOverlay(tracker);
   });
-  expect(readStreamedRoots(directory).get(address)).toBe(version);
+  expect(readStreamedRoots(directory).get(address)?.version).toBe(version);
   const runningWhile = (stage: 'up' | 'silent' | 'off') =>
     usesOf(imageUses(new Map(), [{ name: 'n1', stage }], [], new Map([['n1', version]])), version).running;
   expect([runningWhile('up'), runningWhile('silent'), runningWhile('off')]).toEqual([['n1'], ['n1'], []]);
   await serve((tracker) => tracker.registeredKey(n1, 'next key'));
-  expect(readStreamedRoots(directory).get(address)).toBeUndefined();
+  expect(readStreamedRoots(directory).get(address)?.version).toBeUndefined();
 });

@@ -253,13 +253,12 @@ export class BootTrials implements VersionPolicy {
     return (this.trialOf(node, version)?.state ?? 'passed') !== 'passed';
   }
 
-  /** The farm may have been sealed, or the node given another kind of root, since it was last up on this version. */
+  /** The farm may have been sealed, or the node given a RAM root, since it was last up on this version. */
   private canBoot(node: Node, version: ImageVersion): boolean {
     const { live, images } = this.context;
     if (!images.exists(version)) return false;
     if (!trustOf(live.published.farm).trustsAddresses && !this.hasFeature(version, 'opensTunnel')) return false;
-    if (node.profile.root === 'stream' && !this.hasFeature(version, 'streamsRoot')) return false;
-    return node.profile.root === 'nfs' || existsSync(join(imagesDirectory(live.directory), version, squashfsFile));
+    return node.profile.root !== 'ram' || existsSync(join(imagesDirectory(live.directory), version, squashfsFile));
   }
 
   private hasFeature(version: ImageVersion, feature: InitramfsFeature): boolean {

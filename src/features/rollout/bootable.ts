@@ -4,7 +4,6 @@ import type { Farm } from '../../config/farm.ts';
 import { trustOf } from '../../config/trust.ts';
 import type { Images, ImageVersion } from '../../image-store/images.ts';
 import { makeImageHint } from '../../image-store/make-image-hint.ts';
-import { lackFor } from '../../image-store/root-kinds.ts';
 import { imageOf } from './rollout.ts';
 
 /** Throws `rollout.unbootable`, `image.damaged`. */
@@ -18,8 +17,7 @@ export function requireBootable(farm: Farm, images: Images, version: ImageVersio
     );
   if (!trustOf(farm).trustsAddresses && !images.hasFeature(version, 'opensTunnel'))
     throw refusal('the farm is sealed, and this version cannot open the tunnel');
-  for (const { profile } of farm.nodes) {
-    const lack = profile.image === image ? lackFor(profile.root, () => images.packedRoot(version)) : undefined;
-    if (lack !== undefined) throw refusal(`it ${lack}, and profile ${profile.name} has \`root: ${profile.root}\``);
-  }
+  const inRam = farm.nodes.find(({ profile }) => profile.image === image && profile.root === 'ram');
+  if (inRam !== undefined && images.packedRoot(version) === undefined)
+    throw refusal(`it has no squashfs, which profile ${inRam.profile.name} needs`);
 }

@@ -11,8 +11,8 @@ import { stateDirectory } from '../../config/directory.ts';
 import type { ImageVersion } from '../../image-store/images.ts';
 import { checkedEntry } from './journal-entry.ts';
 
-/** `version` is absent once the node has booted again. */
-const entrySchema = z.object({ address: z.string(), version: z.string().optional() });
+/** `version` is absent once the node has booted again. `at` is in milliseconds since the epoch. */
+const entrySchema = z.object({ address: z.string(), version: z.string().optional(), at: z.number() });
 type Entry = z.infer<typeof entrySchema>;
 
 function journalPath(farmDirectory: string): string {
@@ -36,8 +36,8 @@ export class StreamedRoots {
 
   /** Records the version of a new boot, or none. A full or busy disk must not block booting, so nobody waits for it. */
   note(address: Ipv4, version: ImageVersion | undefined): void {
-    if (this.entries.get(address)?.version === version) return;
-    this.entries.set([{ address, version }]).catch((error: unknown) => this.logFailure(error));
+    if (version === undefined && this.entries.get(address)?.version === undefined) return;
+    this.entries.set([{ address, version, at: Date.now() }]).catch((error: unknown) => this.logFailure(error));
   }
 
   close(): Promise<void> {
@@ -49,9 +49,9 @@ export class StreamedRoots {
   }
 }
 
-/** Returns the version by address. Throws if the record is damaged, since a version might then be taken for unused. */
-export function readStreamedRoots(farmDirectory: string): ReadonlyMap<string, ImageVersion | undefined> {
+/** Returns the last entry of each address. Throws if the record is damaged, since a version might then be taken for unused. */
+export function readStreamedRoots(farmDirectory: string): ReadonlyMap<string, Entry> {
   const path = journalPath(farmDirectory);
   const entries = Array.from(readJournal<unknown>(path), (line) => checkedEntry(entrySchema, path, line));
-  return new Map(entries.map(({ address, version }) => [address, version]));
+  return new Map(entries.map((entry) => [entry.address, entry]));
 }
