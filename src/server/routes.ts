@@ -19,6 +19,7 @@ import { type JobsOptions, jobsPath, onJobs } from '../nodes/jobs/jobs.ts';
 import { actionsPath } from '../nodes/machines/action-commands.ts';
 import { type BootActions, parseActionCommand } from '../nodes/machines/action-store.ts';
 import type { FarmStatus } from '../nodes/machines/status.ts';
+import { readSwitchedOff, switchedOffPath } from '../nodes/machines/switched-off.ts';
 import { rejectionPath } from '../overlays/rejection.ts';
 import { wipePath } from '../roots/private-directories.ts';
 import type { Page } from '../web/page-parts.ts';
@@ -132,6 +133,12 @@ export function farmRoutes(parts: RouteParts): FarmRoutes {
         return onCtl(request, bootTracker.orders, live.published);
       case actionsPath:
         return onActions(request, actions, clock);
+      case switchedOffPath:
+        for (const name of readJson(request.body?.toString() ?? '', readSwitchedOff)) {
+          const node = live.published.byName.get(name);
+          if (node !== undefined) bootTracker.noteOff(node, 'ordered');
+        }
+        return { kind: 'text', text: 'noted\n' };
       default:
         return undefined;
     }

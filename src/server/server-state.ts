@@ -158,7 +158,7 @@ export class ServerState {
         const results = await runPowerCommand(nodes, 'status', live.directory, observe);
         return new Map(results.map(({ node, outcome }) => [node, outcome]));
       },
-      noteOff: ({ address }) => bootTracker.reached(address, 'leaving', 'its BMC says that it is off'),
+      noteOff: (node) => bootTracker.noteOff(node, 'unknown'),
     });
   }
 

@@ -25,6 +25,8 @@ export interface AgentChange {
   readonly uses?: readonly string[];
   /** The uses that have begun since the last report, which the agent finds when it is asked to go down. */
   readonly lateUses?: readonly string[];
+  /** Its system refuses to shut down or restart. */
+  readonly refuses?: boolean;
   /** Its agent has another protocol than the server's. */
   readonly isOutdated?: boolean;
   /** The node has shut down. */
@@ -154,7 +156,11 @@ async function play(node: Node): Promise<() => Promise<void>> {
     },
   });
   const findUses = () => changes.get(name)?.lateUses ?? usesOf(name) ?? [];
-  servePowerRequests(link, async (program) => tell(program, { node: name }), findUses, silentLog);
+  const goDown = async (program: string): Promise<void> => {
+    if (changes.get(name)?.refuses === true) throw new Error('Access denied');
+    tell(program, { node: name });
+  };
+  servePowerRequests(link, goDown, findUses, silentLog);
   await report();
   setTimeout(() => setInterval(report, reportIntervalMs), (reportIntervalMs * id) / nodes.length);
   return report;

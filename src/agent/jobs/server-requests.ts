@@ -21,6 +21,7 @@ import {
   idlePowerPurpose,
   powerPurpose,
   readAgentPowerRequest,
+  refusedOrder,
 } from '../../cluster/messages/server/power.ts';
 
 export interface ServerRequestsOptions {
@@ -49,26 +50,42 @@ export function serveJobRequests(options: ServerRequestsOptions): void {
   );
 }
 
-/** Serves `farm power`. Replies without waiting for the command, which terminates this agent. */
+/**
+ * Serves `farm power`, and replies once the system has accepted or refused the order. An accepted order stops this agent,
+ * which must therefore await `close` before it closes the link.
+ */
 export function servePowerRequests(
   link: Pick<Link, 'serve'>,
   run: (program: AgentPowerRequest['program']) => Promise<unknown>,
   findUses: () => readonly string[],
   log: Log,
-): void {
-  const execute = (header: unknown): object => {
+): { close(): Promise<unknown> } {
+  const execute = async (header: unknown): Promise<object> => {
     const { program } = readAgentPowerRequest(header);
     log('info', 'power.ordered', { program });
-    run(program).catch((error: unknown) => log('error', 'power.failed', { program, reason: errorMessage(error) }));
-    return {};
+    try {
+      await run(program);
+      return {};
+    } catch (error) {
+      const reason = errorMessage(error);
+      log('error', 'power.failed', { program, reason });
+      throw refusedOrder(program, reason);
+    }
   };
-  const executeIfIdle = (header: unknown): object => {
+  const executeIfIdle = async (header: unknown): Promise<object> => {
     const uses = findUses();
-    if (uses.length === 0) execute(header);
+    if (uses.length === 0) await execute(header);
     return { uses };
   };
-  link.serve(powerPurpose, (_from, header, stream) => void respond(stream, () => execute(header), log));
-  link.serve(idlePowerPurpose, (_from, header, stream) => void respond(stream, () => executeIfIdle(header), log));
+  let replies: Promise<unknown> = Promise.resolve();
+  const serve = (purpose: string, work: (header: unknown) => Promise<object>): void => {
+    link.serve(purpose, (_from, header, stream) => {
+      replies = Promise.all([replies, respond(stream, () => work(header), log)]).then(() => {});
+    });
+  };
+  serve(powerPurpose, execute);
+  serve(idlePowerPurpose, executeIfIdle);
+  return { close: () => replies };
 }
 
 async function respond(stream: Duplex, work: () => unknown, log: Log): Promise<void> {

@@ -77,7 +77,7 @@ async function startPeers(
   );
   const link = await startLink({ self, map, keys, refuse, log, server: () => server, seal: trust.link });
   running.push(link);
-  servePowerRequests(link, goDown, () => shared.uses('power'), log);
+  running.push(servePowerRequests(link, goDown, () => shared.uses('power'), log));
   const swap = startNetworkSwap({ server, link, table, map, log });
   const kinds = await shareFiles(wiring, member, watchers.map, link, running);
   try {

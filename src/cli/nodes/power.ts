@@ -6,6 +6,7 @@ import { loadFarm } from '../../config/config.ts';
 import { readKey } from '../../config/edit/key-file.ts';
 import type { Farm, Node } from '../../config/farm.ts';
 import { observeNode } from '../../nodes/jobs/observed-node.ts';
+import { reportSwitchedOff } from '../../nodes/machines/switched-off.ts';
 import type { PowerCommand } from '../../power/command.ts';
 import { type PowerResult, runPowerCommand } from '../../power/power.ts';
 import { fetchStatus } from '../farm-status.ts';
@@ -45,34 +46,36 @@ export function powerCommand(): Command {
     )
     .option('--json', 'output as JSON')
     .action(async (action: (typeof powerActions)[number], sets: string[], options: PowerOptions, command: Command) => {
-      if (options.soft === true && action !== 'off')
-        throw new FarmError(
-          'usage',
-          '--soft works only with the action off',
-          'for example: farm power off NODES --soft',
-        );
+      checkOptions(action, options);
       const sparesUsers = options.whenIdle === true || options.ifIdle === true;
-      if (sparesUsers && action !== 'off' && action !== 'restart')
-        throw new FarmError(
-          'usage',
-          '--when-idle and --if-idle work only with the actions off and restart',
-          'for example: farm power restart NODES --when-idle',
-        );
-      if (options.interval !== undefined && action !== 'on' && action !== 'cycle')
-        throw new FarmError(
-          'usage',
-          '--interval works only with the actions on and cycle',
-          'for example: farm power on all --interval 5',
-        );
       continueInLabNetwork(farmDirectory(command));
       const farm = loadFarm(farmDirectory(command));
       const nodes = chosenNodes(options, sets)(farm);
+      const order = options.soft === true ? 'shutdown' : action;
       const results = sparesUsers
         ? await powerIdleNodes(farm, nodes, action === 'off' ? 'poweroff' : 'reboot', options.whenIdle === true)
-        : await powerNodes(farm, nodes, options.soft === true ? 'shutdown' : action, options);
+        : await powerNodes(farm, nodes, order, options);
       report(options, results, printResults);
       if (results.some(({ outcome }) => outcome.kind === 'failed')) process.exitCode = 1;
+      if (order === 'off' && !sparesUsers) await reportSwitchedOff(farm.directory, results);
     });
+}
+
+function checkOptions(action: (typeof powerActions)[number], options: PowerOptions): void {
+  if (options.soft === true && action !== 'off')
+    throw new FarmError('usage', '--soft works only with the action off', 'for example: farm power off NODES --soft');
+  if ((options.whenIdle === true || options.ifIdle === true) && action !== 'off' && action !== 'restart')
+    throw new FarmError(
+      'usage',
+      '--when-idle and --if-idle work only with the actions off and restart',
+      'for example: farm power restart NODES --when-idle',
+    );
+  if (options.interval !== undefined && action !== 'on' && action !== 'cycle')
+    throw new FarmError(
+      'usage',
+      '--interval works only with the actions on and cycle',
+      'for example: farm power on all --interval 5',
+    );
 }
 
 async function powerNodes(

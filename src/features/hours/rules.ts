@@ -88,16 +88,20 @@ function showsLife({ status, silentMs }: Situation): boolean {
  */
 function lastOnIn(before: NodeMemory, isOn: boolean, situation: Situation): string | undefined {
   const { now, time, opening } = situation;
+  if (isRestartedByFarm(situation)) return undefined;
   const hasJustGoneOff = before.isOn === true && before.wasOnIn !== undefined;
   if (!isOn && !hasJustGoneOff) return before.wasOnIn;
   const wasToldOff = before.toldOffAt !== undefined && now - before.toldOffAt < shutdownMs;
-  if (opening === undefined || wasToldOff || isRestartedByFarm(situation)) return undefined;
+  if (opening === undefined || wasToldOff) return undefined;
   return isOn ? opening : time;
 }
 
-/** Returns true if a feature has reserved the node in its last reported boot, as a roll-out does to restart it. */
-function isRestartedByFarm({ now, status: { reserved, agent }, silentMs }: Situation): boolean {
-  return reserved !== undefined && agent !== undefined && now - silentMs - agent.uptime * 1000 < reserved.since;
+/** Returns true if a feature has told the node to restart in its last reported boot, as a roll-out does. */
+function isRestartedByFarm({ now, status, silentMs }: Situation): boolean {
+  const { reserved, agent, lastSeen = 0, bootedAt } = status;
+  // The boot's start outlasts a restart of the server and a rename, but is known only from DHCP.
+  const uptimeMs = bootedAt === undefined ? (agent?.uptime ?? 0) * 1000 : lastSeen - bootedAt;
+  return reserved?.isRestarting === true && now - silentMs - uptimeMs < reserved.since;
 }
 
 function withinHours(memory: NodeMemory, situation: Situation, opening: string): Step {
@@ -105,7 +109,8 @@ function withinHours(memory: NodeMemory, situation: Situation, opening: string):
   const { isOn, wasOnIn } = memory;
   const wasOn = wasOnIn !== undefined && opening <= wasOnIn && wasOnIn <= time;
   // Whoever shuts a PC down during the hours wants it off. A boot that ends at the menu has gone on to the PC's disk.
-  const isLeftAlone = wasOn && (status.stage === 'leaving' || status.stage === 'menu');
+  const isShutDown = status.stage === 'leaving' && status.hasLostPower !== true;
+  const isLeftAlone = wasOn && (isShutDown || status.stage === 'menu');
   const mayComeBack = (wasOn || status.reserved !== undefined) && silentMs < wakeRetryMs;
   if (isOn === true || isLeftAlone || mayComeBack || !bootsFarm) return { memory: { ...memory, waking: undefined } };
   const last = memory.waking?.opening === opening ? memory.waking : undefined;

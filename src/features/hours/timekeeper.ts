@@ -79,7 +79,6 @@ export class Timekeeper {
     this.times = zone && roomTimes(roomHours(farm, this.calendars), zone, instant);
     const subjects = this.times === undefined ? [] : this.subjects(farm.nodes, this.times);
     if (subjects.length > 0) this.followNames(farm.nodes);
-    this.context.checkPower(subjects.map(({ node }) => node));
     const due: Record<'wake' | 'off', Subject[]> = { wake: [], off: [] };
     const troubles = new Map<string, Trouble>();
     for (const subject of subjects) {

@@ -41,7 +41,9 @@ function placeOnVersion({ version, base }: Rollout, view: NodeView): Place | und
 
 function placeBeforeTurn(rollout: Rollout, { name, presence, exemption, hindrance }: NodeView): Place {
   if (exemption !== undefined) return { kind: 'skipped', reason: exemption };
-  if ((turnOf(rollout, name)?.misses ?? 0) >= maxMisses)
+  const { refusal, misses = 0 } = turnOf(rollout, name) ?? {};
+  if (refusal !== undefined) return { kind: 'skipped', reason: refusal };
+  if (misses >= maxMisses)
     return { kind: 'skipped', reason: `it did not run this version after ${maxMisses} requests to restart` };
   if (presence === 'off') return { kind: 'off' };
   if (presence === 'coming') return { kind: 'awaited', reason: 'it is not up yet' };

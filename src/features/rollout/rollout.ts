@@ -21,6 +21,8 @@ const turnSchema = z.object({
   upAtUptime: z.number().optional(),
   /** The uptime of a node that ran the version already when it was asked to restart, until its next boot is seen. */
   askedAtUptime: z.number().optional(),
+  /** The error of a node whose system has refused to restart. The node is not asked again. */
+  refusal: z.string().optional(),
 });
 export type Turn = Readonly<z.infer<typeof turnSchema>>;
 

@@ -140,11 +140,12 @@ export function cancel(rollout: Rollout, cancelReason: string): Rollout {
   return { ...rollout, state: 'cancelled', cancelReason };
 }
 
-/** Takes back the turn of a node whose agent has refused to restart at the last moment. */
-export function afterRefusal(rollout: Rollout, node: string): Rollout {
+/** Takes back the turn of a node that is in use at the last moment, or whose system has answered with `refusal`. */
+export function afterRefusal(rollout: Rollout, node: string, refusal?: string): Rollout {
   const turn = turnOf(rollout, node);
   if (rollout.state !== 'running' || turn?.step !== 'restarting') return rollout;
-  const turns = rollout.turns.map((each): Turn => (each === turn ? { ...turn, step: 'waiting' } : each));
+  const waiting: Turn = { ...turn, step: 'waiting', ...(refusal !== undefined && { refusal }) };
+  const turns = rollout.turns.map((each) => (each === turn ? waiting : each));
   return { ...rollout, turns, openPlaces: rollout.openPlaces + 1 };
 }
 

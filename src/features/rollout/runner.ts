@@ -145,7 +145,7 @@ export class RolloutRunner {
       const { rollout, turn } = turns.get(status.name) ?? {};
       if (rollout === undefined || turn === undefined || !isReserved(rollout, turn, status.agent?.image)) return status;
       const reason = turn.step === 'failed' ? 'has failed with a new image' : 'restarts with a new image';
-      return { ...status, reserved: { since: turn.since, reason } };
+      return { ...status, reserved: { since: turn.since, reason, isRestarting: turn.step === 'restarting' } };
     });
   }
 
@@ -210,11 +210,19 @@ export class RolloutRunner {
     const node = live.published.byName.get(status.name);
     if (node === undefined) return;
     try {
-      const uses = await this.effects.restartIfIdle(node, status);
-      if (uses.length === 0) return log('info', 'rollout.restart', { version, node: node.name });
+      const { uses, refusal } = await this.effects.restartIfIdle(node, status).then(
+        (uses) => ({ uses, refusal: undefined }),
+        (error: unknown) => {
+          if (error instanceof FarmError && error.code === 'power.denied') return { uses: [], refusal: error.message };
+          throw error;
+        },
+      );
+      if (uses.length === 0 && refusal === undefined)
+        return log('info', 'rollout.restart', { version, node: node.name });
       await this.queue.run(async () => {
         const latest = this.rollouts.get(imageOf(version));
-        if (latest?.startedAt === startedAt && !this.isClosed) await this.store(afterRefusal(latest, node.name));
+        if (latest?.startedAt === startedAt && !this.isClosed)
+          await this.store(afterRefusal(latest, node.name, refusal));
       });
     } catch (error) {
       log('warn', 'rollout.unanswered', { version, node: node.name, error: errorMessage(error) });

@@ -46,7 +46,8 @@ export function judge(before: Turn, view: NodeView, version: ImageVersion, situa
     const upAtUptime = Math.min(turn.upAtUptime ?? view.uptime, view.uptime);
     const hasSettled = view.uptime - upAtUptime >= settleSeconds;
     if (hasSettled && view.trial?.state !== 'pending') return become({ step: 'passed' });
-    if (waitedMs <= limitMs) return become({ upAtUptime });
+    // The time in which a node settles can outlast the limit, if the disk is too full to record its start.
+    if (waitedMs <= limitMs || view.trial?.state !== 'pending') return become({ upAtUptime });
     const message = `${node} is up, but has not passed its trial within ${Math.round(limitMs / 60_000)} minutes`;
     return fail({ node, kind: 'lost', message });
   }

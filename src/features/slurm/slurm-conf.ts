@@ -88,7 +88,7 @@ function farmSettings(farm: Farm): readonly Setting[] {
     ['Prolog', '/usr/lib/farm/container-stores'],
     ['MailProg', '/bin/true'],
     ['ReturnToService', 2],
-    ['RebootProgram', '/sbin/reboot'],
+    ['RebootProgram', '/usr/lib/farm/batch-reboot'],
     ['ResumeTimeout', bootSeconds],
     // A requeued job keeps the output of its earlier runs, and `resumable` has time to write a checkpoint of some
     // gigabytes.

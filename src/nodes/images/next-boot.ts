@@ -26,7 +26,7 @@ export interface Assignment {
   readonly reason: string;
 }
 
-type PowerClaims = Pick<NodeStatus, 'reserved' | 'keptOn' | 'sleepsByQueue'>;
+type PowerClaims = Pick<NodeStatus, 'reserved' | 'queue' | 'keptOn' | 'sleepsByQueue'>;
 
 /** These facts do not change the version, so a caller that needs only that may leave them out. */
 export interface BootCircumstances {
@@ -92,7 +92,7 @@ export function powerHolder({
 function powerText(claims: PowerClaims): string | undefined {
   switch (powerHolder(claims)) {
     case 'reservation':
-      return `it ${claims.reserved?.reason}`;
+      return `it ${claims.reserved?.reason}${claims.queue === 'open' ? ', and the batch queue has yet to empty it' : ''}`;
     case 'open-room':
       return 'its room is open, so farm wakes it unless somebody has shut it down';
     case 'queue':

@@ -35,6 +35,7 @@ const observationSchema = z.object({
   at: z.number(),
   address: addressSchema,
   detail: detailSchema,
+  hasLostPower: z.boolean().optional(),
 });
 const machineSchema = z
   .object({
@@ -45,6 +46,7 @@ const machineSchema = z
     lastSeen: z.number(),
     address: addressSchema,
     detail: detailSchema,
+    hasLostPower: z.boolean().optional(),
     failedBoots: z.number(),
     reached: z.partialRecord(stageSchema, z.number()),
   })

@@ -224,6 +224,23 @@ export class BootTracker {
     return node;
   }
 
+  /** Records that a node is off without having said so: by the administrator's order, or for an unknown reason. */
+  noteOff(node: Node, cause: 'ordered' | 'unknown'): void {
+    const mac = this.lastNics.of(node);
+    if (mac === undefined) return;
+    const hasLostPower = cause === 'unknown';
+    const detail = hasLostPower ? 'its BMC says that it is off' : 'switched off by its BMC';
+    this.bootStateStore.note({
+      mac,
+      stage: 'leaving',
+      at: this.clock.now(),
+      address: node.address,
+      detail,
+      hasLostPower,
+    });
+    this.stuck.end(node.name);
+  }
+
   private advance(node: Node, stage: BootStage, detail: string): void {
     const mac = this.lastNics.of(node);
     if (mac !== undefined) this.note(mac, stage, node.address, detail);

@@ -27,6 +27,8 @@ export interface Observation {
   readonly address?: Ipv4 | undefined;
   /** Text to display, such as `PXE ROM, BIOS`, `initramfs` or the reason for a failure. */
   readonly detail?: string | undefined;
+  /** With `leaving`: nobody is known to have switched the machine off. It fell silent, and its BMC says that it is off. */
+  readonly hasLostPower?: boolean | undefined;
 }
 
 /** The state of a machine, as far as the server knows it. Times are in milliseconds since the epoch. */
@@ -40,6 +42,8 @@ export interface SeenMachine {
   readonly lastSeen: number;
   readonly address: Ipv4 | undefined;
   readonly detail: string | undefined;
+  /** As in the latest observation. */
+  readonly hasLostPower?: boolean | undefined;
   /** Consecutive earlier boots that fetched a loader but no menu. */
   readonly failedBoots: number;
   /** Time at which this boot reached each stage. */
@@ -51,7 +55,7 @@ export interface SeenMachine {
  * repeat DHCP and retransmissions arrive late. The node's own reports always apply.
  */
 export function observe(machine: SeenMachine | undefined, observation: Observation): SeenMachine {
-  const { mac, stage, at } = observation;
+  const { mac, stage, at, hasLostPower } = observation;
   const address = observation.address ?? machine?.address;
   const begins = machine === undefined || stage === 'dhcp' || (stage === 'seen' && machine.stage === 'seen');
   if (begins && !isRetry(machine, observation)) {
@@ -87,6 +91,7 @@ export function observe(machine: SeenMachine | undefined, observation: Observati
       lastSeen: at,
       address,
       detail: stage === known.stage ? (observation.detail ?? machine?.detail) : machine?.detail,
+      hasLostPower: stage === known.stage ? hasLostPower : known.hasLostPower,
     };
   }
   return {
@@ -96,6 +101,7 @@ export function observe(machine: SeenMachine | undefined, observation: Observati
     lastSeen: at,
     address,
     detail: observation.detail,
+    hasLostPower,
     reached: { ...known.reached, [stage]: known.reached[stage] ?? at },
   };
 }

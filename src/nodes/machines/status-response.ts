@@ -73,6 +73,8 @@ const readReservation = objectParser(() => ({
   since: nonNegative,
   /** Completes "the node", as in `restarts with a new image`. */
   reason: text,
+  /** True once the node has been told to restart. */
+  isRestarting: optional(flag),
 }));
 
 const readNextBoot = objectParser(() => ({
@@ -96,6 +98,8 @@ const readNode = objectParser(() => ({
   /** `off` if the node was never seen, `silent` if its agent has stopped reporting, or the stage of its boot. */
   stage: z.enum(['off', 'silent', ...bootStages]),
   detail: optional(text),
+  /** With the stage `leaving`: the node has not shut down, but its BMC says that it is off. */
+  hasLostPower: optional(flag),
   since: optional(nonNegative),
   lastSeen: optional(nonNegative),
   bootedAt: optional(nonNegative),

@@ -94,7 +94,7 @@ export function farmStatus(
       const machine = machineOf(node);
       const mac = node.mac ?? machine?.mac;
       if (machine === undefined || machine.stage === 'seen') return { name, id, mac, address, stage: 'off' };
-      const { since, lastSeen, bootedAt, reached, detail } = machine;
+      const { since, lastSeen, bootedAt, reached, detail, hasLostPower } = machine;
       const stage = isSilent(machine, now) ? 'silent' : machine.stage;
       // No spread here: the web UI polls this every second, for all nodes.
       return {
@@ -104,6 +104,7 @@ export function farmStatus(
         address,
         stage,
         detail,
+        hasLostPower,
         since,
         lastSeen,
         bootedAt,

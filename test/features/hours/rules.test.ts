@@ -127,6 +127,12 @@ it.each([
   expect(room.runUntil('04 11:00').orders).toEqual(orders);
 });
 
+it('wakes a PC that its BMC finds off after a power cut', () => {
+  const room = new Room('04 09:00', { stage: 'up' }).runUntil('04 10:00');
+  Object.assign(room, { stage: 'leaving', extra: { hasLostPower: true } });
+  expect(room.runUntil('04 11:00').orders).toEqual(['04 10:02 wake']);
+});
+
 it('wakes a PC that somebody has shut down just before the opening', () => {
   const room = new Room('04 07:20', { stage: 'up' }).runUntil('04 07:30');
   room.stage = 'leaving';

@@ -44,6 +44,14 @@ describe('the next boot', () => {
     ]);
   });
 
+  it.each([
+    ['open', 'it restarts, and the batch queue has yet to empty it'],
+    ['drained', 'it restarts'],
+  ] as const)('of a reserved node whose queue is %s says: %s', (queue, why) => {
+    const claims = { reserved: { since: 0, reason: 'restarts' }, queue, sleepsByQueue: true };
+    expect(versions.nextBoot(node, { claims }).why.at(-1)).toBe(why);
+  });
+
   it('is no trial with a boot action', () => {
     expect(versions.nextBoot(node, { action: 'local' })).toMatchObject({
       isTrial: false,

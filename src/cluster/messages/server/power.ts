@@ -1,5 +1,6 @@
 // `farm power` request that makes an agent shut down or reboot its machine.
 import * as z from 'zod/mini';
+import { FarmError } from '../../../base/errors.ts';
 import { listOf, objectParser, textMatching } from '../../../base/json/schemas.ts';
 import { maxUses, usePattern } from './use.ts';
 
@@ -13,6 +14,15 @@ export const readAgentPowerRequest = objectParser(() => ({
   program: z.enum(['poweroff', 'reboot']),
 }));
 export type AgentPowerRequest = ReturnType<typeof readAgentPowerRequest>;
+
+/** Returns the agent's error for an order that the node's system has not accepted. */
+export function refusedOrder(program: AgentPowerRequest['program'], reason: string): FarmError {
+  return new FarmError(
+    'power.denied',
+    `its system refuses to ${program === 'reboot' ? 'restart' : 'shut down'}: ${reason.replace(/\s+/g, ' ')}`,
+    "use the PC's power button; a node with a BMC can also be switched off by: farm power off NODE",
+  );
+}
 
 /** Link stream type of the request that an agent obeys only while its node is idle. */
 export const idlePowerPurpose = 'farm.power-if-idle';

@@ -5,11 +5,12 @@ import { once } from 'node:events';
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
-import { parseDocument } from 'yaml';
+import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
+import { type Document, parseDocument } from 'yaml';
 import { fetchStatus } from '../../../../src/cli/farm-status.ts';
 import { readOpenings } from '../../../../src/features/hours/stored-openings.ts';
 import { command } from '../../../support/farm-under-test.ts';
+import { fakeProgram } from '../../../support/on-path.ts';
 import { type SimulatedRoom, simulateRoom } from '../../../support/simulated-room.ts';
 import { inside } from '../../support/namespaces.ts';
 
@@ -34,15 +35,21 @@ const zone = `Etc/GMT${offset > 0 ? '-' : '+'}${Math.abs(offset)}`;
 const open = 'Mon-Sun 06:00-18:00';
 const closed = 'Mon-Sun 20:00-22:00';
 
-function setHours(hours: string, holidays = 'off'): void {
+function editConfig(edit: (config: Document) => void): void {
   const path = join(room.directory, 'farm.yaml');
   const config = parseDocument(readFileSync(path, 'utf8'));
-  config.set('hours_time_zone', zone);
-  config.set('holidays', holidays);
-  config.setIn(['profiles', 'default', 'hours'], hours);
-  config.setIn(['profiles', 'default', 'off_after'], '1s');
+  edit(config);
   writeFileSync(`${path}.next`, String(config));
   renameSync(`${path}.next`, path);
+}
+
+function setHours(hours: string, holidays = 'off'): void {
+  editConfig((config) => {
+    config.set('hours_time_zone', zone);
+    config.set('holidays', holidays);
+    config.setIn(['profiles', 'default', 'hours'], hours);
+    config.setIn(['profiles', 'default', 'off_after'], '1s');
+  });
 }
 
 async function switchOff(...nodes: readonly string[]): Promise<void> {
@@ -103,6 +110,14 @@ it('--if-idle spares a node in use, and one whose user came after its last repor
   expect(output).toContain('n4: stays on, because it is the home of a job');
   expect(output).toContain('status 1');
   await expect.poll(told).toEqual(['n1 reboot']);
+});
+
+it.each(['--soft', '--if-idle'])('farm power off %s reports an order that the node refuses', async (option) => {
+  room.change({ node: 'n1', refuses: true, uptime: 70 });
+  await expect.poll(async () => (await statusOf('n1'))?.agent?.uptime).toBe(70);
+  const output = await farm('power', 'off', 'n1', option);
+  expect(output).toContain('n1: its system refuses to shut down: Access denied\n');
+  expect(output).toContain('status 1');
 });
 
 // This test runs while the next one waits for its node to count as silent.
@@ -174,6 +189,21 @@ it('a restarted server wakes a node that has not been on yet, but not one that i
   await room.startServer();
   expect(await room.server.heard('hours.waking')).toMatchObject({ nodes: 'n3' });
   await expect.poll(woken).toEqual(['n3']);
+});
+
+it('a node that farm power off has cut off by its BMC counts as shut down, and not as one without power', async () => {
+  const tool = fakeProgram('ipmitool', "console.log('Chassis Power is off');");
+  onTestFinished(() => tool.remove());
+  writeFileSync(join(room.directory, 'bmc'), 'secret\n', { mode: 0o600 });
+  editConfig((config) =>
+    config.setIn(['nodes', 'n1', 'power'], { ipmi: { address: '127.0.0.1', user: 'admin', password_file: 'bmc' } }),
+  );
+  room.change({ node: 'n1', isSilent: true });
+  // The node's last report may still arrive after the first command.
+  const order = [`PATH=${tool.path}`, process.execPath, command, '-C', room.directory, 'power', 'off', 'n1'];
+  await expect
+    .poll(async () => [await inside(room.space, 'env', order), await statusOf('n1')])
+    .toMatchObject([expect.stringContaining('status 0'), { stage: 'leaving', hasLostPower: false }]);
 });
 
 it('a server whose record is damaged names the file, and goes on', async () => {

@@ -226,6 +226,18 @@ describe('farm rollout', { timeout: 180_000 }, () => {
     await expect.poll(progress, soon).toMatchObject({ state: 'cancelled', cancelReason: `${built} was made current` });
   });
 
+  it('names a node whose system refuses to restart, and goes on with the next', async () => {
+    await resetNodes({ n1: { refuses: true } });
+    await makeVersion('refused');
+    farm(room.directory, 'rollout', 'start', image, '--detach');
+    expect(await restarts(1)).toEqual(['n2']);
+    expect(await stateOf('n1')).toMatchObject({
+      state: 'skipped',
+      reason: 'its system refuses to restart: Access denied',
+    });
+    farm(room.directory, 'rollout', 'cancel', image);
+  });
+
   it('is not open to a node', () => {
     expect(fetchAs('10.11.0.10', 'rollouts')).not.toContain('startedAt');
   });
