@@ -1,20 +1,28 @@
 // A room of PCs, people and an administrator around the model's server, minute by minute.
 //
-// The oracle knows what has really happened, and of farm only its promises: nobody is interrupted, a failed version
-// reaches no second PC unasked, the room is on during its hours, and the status is true. A broken promise throws.
+// The oracle knows what has really happened, and of farm only its promises: no person or job is interrupted, a failed
+// version reaches no second PC unasked, the room is on during its hours, and the status is true. A broken promise throws.
 import * as fc from 'fast-check';
 import { parseFarm } from '../../../src/config/config.ts';
 import type { Farm, Node } from '../../../src/config/farm.ts';
+import type { NodeStatus } from '../../../src/nodes/machines/status-response.ts';
 import { idleReport } from '../../cluster/reports.ts';
 import { ModelDisk, type ModelRoom, ModelServer } from './model-server.ts';
+import { ModelSlurm, QueueNode } from './model-slurm.ts';
 import { newVersion, oldVersion } from './simulated-farm.ts';
 
 const minuteMs = 60_000;
 const dayMinutes = 24 * 60;
 const pcCount = 3;
 
-/** The ways in which the new version can fail: a unit fails, it cannot boot, or it has lost its desktop. */
-const faults = ['none', 'unit', 'broken', 'no-desktop'] as const;
+/** The ways in which the new version can fail: a unit fails, it cannot boot, it freezes, or it has lost its desktop. */
+const faults = ['none', 'unit', 'broken', 'frozen', 'no-desktop'] as const;
+
+/** The values of `batch` in farm.yaml. */
+const queues = ['slurm', '{ queue: slurm, sleep_after: 3m }'] as const;
+
+/** The time after which a frozen PC's watchdog has reset it, and its firmware has started. */
+const watchdogSeconds = 180;
 
 /** The hours that the administrator chooses from, as the hours of the day at which they begin and end. */
 const schedules = [
@@ -30,10 +38,23 @@ interface Setting {
   readonly firstFaulty: number;
   /** The time of day at the start, in minutes; undefined for a room without hours. */
   readonly startsAt: number | undefined;
+  readonly batch?: (typeof queues)[number] | undefined;
+  readonly hasBmcs?: boolean;
 }
 
 const pcEvents = ['login', 'logout', 'shut-down', 'switch-on', 'power-cut', 'cable', 'unit-hangs'] as const;
-const farmEvents = ['roll-out', 'use', 'rename', 'typo', 'hours', 'restart', 'clock', 'disk', 'outage'] as const;
+const farmEvents = [
+  'roll-out',
+  'use',
+  'rename',
+  'typo',
+  'hours',
+  'restart',
+  'clock',
+  'disk',
+  'outage',
+  'jobs',
+] as const;
 
 interface Event {
   readonly kind: (typeof pcEvents)[number] | (typeof farmEvents)[number];
@@ -44,7 +65,8 @@ interface Event {
 }
 
 class Pc {
-  power: 'off' | 'starting' | 'booting' | 'on' = 'starting';
+  power: 'off' | 'starting' | 'booting' | 'frozen' | 'on' = 'starting';
+  readonly queue = new QueueNode();
   version = oldVersion;
   isTrial = false;
   boots = 0;
@@ -67,7 +89,7 @@ class Pc {
 const farms = new Map<string, Farm>();
 
 /** A rename passes each name on to the next PC, which is the hardest kind. */
-function farmOf(renames: number, image: string, hours: readonly number[] | undefined): Farm {
+function farmOf(renames: number, image: string, hours: readonly number[] | undefined, batch: Setting['batch']): Farm {
   const nodes = Array.from({ length: pcCount }, (_, index) => {
     const name = `n${((index + renames) % pcCount) + 1}`;
     return `  ${name}: { id: ${index + 1}, mac: "52:54:00:00:00:0${index}", ip: 10.11.0.1${index} }`;
@@ -75,6 +97,7 @@ function farmOf(renames: number, image: string, hours: readonly number[] | undef
   const range = hours?.map((hour) => `${String(hour).padStart(2, '0')}:00`).join('-');
   const text = `name: lab
 sealed: false
+${batch === undefined ? '' : `batch: ${batch}`}
 networks: { main: { interface: eth1, address: 10.11.0.1/24 } }
 profiles: { default: { image: ${image}, off_after: 2m, hours: ${range === undefined ? 'off' : `Mon-Sun ${range}`} } }
 nodes:
@@ -91,6 +114,7 @@ class Room implements ModelRoom {
   private readonly setting: Setting;
   private readonly pcs = Array.from({ length: pcCount }, () => new Pc());
   private readonly disk = new ModelDisk();
+  private readonly slurm: ModelSlurm | undefined;
   private elapsedMs = Date.UTC(2027, 0, 4);
   private clockErrorMs: number;
   private renames = 0;
@@ -98,7 +122,7 @@ class Room implements ModelRoom {
   private farm: Farm;
   private server: ModelServer;
   private hasTypo = false;
-  /** The administrator has made the new version current herself. */
+  /** The administrator has made the new version current herself, or it has become so before it failed anywhere. */
   private isAsked = false;
   /** A PC has lost its power or its network during the roll-out, which may look like a bad version. */
   private wasDisturbed = false;
@@ -112,7 +136,8 @@ class Room implements ModelRoom {
     this.setting = setting;
     this.clockErrorMs = (setting.startsAt ?? 0) * minuteMs;
     this.hours = setting.startsAt === undefined ? undefined : schedules[0];
-    this.farm = farmOf(0, 'lab', this.hours);
+    this.farm = farmOf(0, 'lab', this.hours, setting.batch);
+    this.slurm = this.farm.batch && new ModelSlurm(this.farm.batch);
     this.server = this.startServer();
   }
 
@@ -131,6 +156,10 @@ class Room implements ModelRoom {
     if (pc.power !== 'on' || !pc.hasCable) throw new Error('no route to host');
     // A real agent would refuse, but the server has had this PC's report.
     if (pc.hasPerson) this.broken ??= 'somebody is interrupted';
+    if (program === 'reboot' && this.slurm !== undefined && (pc.queue.hasJob || pc.queue.reason === undefined))
+      this.broken ??= 'a PC is restarted that has a job, or may get one';
+    // A job may have started since the report.
+    if (pc.queue.hasJob) return ['batch-job'];
     if (program === 'poweroff' && this.isOpen()) this.broken ??= 'a PC is switched off during its hours';
     if (program === 'reboot') pc.isOrdered = !this.pcs.some(({ hasFailed }) => hasFailed);
     this.shutDown(pc);
@@ -142,6 +171,10 @@ class Room implements ModelRoom {
     const pc = this.pcOf(node);
     if (pc.leftOff === 'surely') this.broken ??= 'a PC is woken that somebody has shut down';
     if (pc.power === 'off' && pc.hasCable) pc.power = 'starting';
+  }
+
+  bmcSaysOff(node: Node): boolean {
+    return this.setting.hasBmcs === true && this.pcOf(node).power === 'off';
   }
 
   private startServer(): ModelServer {
@@ -174,7 +207,7 @@ class Room implements ModelRoom {
 
   private edit(hasTypo: boolean): void {
     this.hasTypo = hasTypo;
-    this.farm = farmOf(this.renames % pcCount, hasTypo ? 'lbb' : 'lab', this.hours);
+    this.farm = farmOf(this.renames % pcCount, hasTypo ? 'lbb' : 'lab', this.hours, this.setting.batch);
     this.server.publish(this.farm);
   }
 
@@ -227,6 +260,7 @@ class Room implements ModelRoom {
       this.isAsked = true;
       this.disk.current = newVersion;
     }
+    if (kind === 'jobs' && this.slurm !== undefined) this.slurm.waitingJobs += choice;
     if (kind === 'rename') this.renames++;
     if (kind === 'hours' && this.hours !== undefined) this.hours = schedules[choice % schedules.length];
     if (kind === 'rename' || kind === 'hours' || kind === 'typo') this.edit(kind === 'typo');
@@ -258,13 +292,36 @@ class Room implements ModelRoom {
         if (!this.isOpen()) pc.leftOff &&= 'perhaps';
         this.age(pc);
       }
+      if (this.slurm !== undefined) this.startJobs(this.slurm);
       await this.server.round();
+      if (this.slurm !== undefined) this.savePower(this.slurm);
       this.checkPromises();
+    }
+  }
+
+  private statuses(): ReadonlyMap<Pc, NodeStatus> {
+    return new Map(this.server.status().nodes.map((status) => [this.pcs[status.id - 1]!, status]));
+  }
+
+  /** The jobs start after the PCs' reports, so that the server's next round does not know of them. */
+  private startJobs(slurm: ModelSlurm): void {
+    this.disk.drained = slurm.setStates(this.statuses());
+    for (const pc of slurm.schedule(this.pcs))
+      promise(!this.isWatched(pc) || pc.version === oldVersion, 'a job starts on a version that has not passed there');
+  }
+
+  private savePower(slurm: ModelSlurm): void {
+    for (const [pc, status] of this.statuses()) {
+      const order = slurm.powerOrder(pc, status);
+      if (order === 'off') promise(!this.isWatched(pc), 'a PC is put to sleep while it tries a version');
+      if (order === 'off') this.order(this.nodeOf(pc), 'poweroff');
+      if (order === 'on') this.wake(this.nodeOf(pc));
     }
   }
 
   private age(pc: Pc): void {
     pc.uptime += 60;
+    if (pc.power === 'frozen' && pc.uptime >= watchdogSeconds) pc.power = 'starting';
     if (!pc.hasCable) return;
     if (pc.power === 'booting') pc.power = 'on';
     if (pc.power === 'starting') this.boot(pc);
@@ -288,6 +345,7 @@ class Room implements ModelRoom {
     Object.assign(pc, { hasSaidGoodbye: false, leftOff: undefined });
     server.hear(node, 'dhcp');
     server.trials.noteStep(node, { kind: 'menu', action: 'default', hasPartialInitramfs: false });
+    this.noteFallback(pc);
     const { version, isTrial } = server.versions.nextBoot(node);
     if (version === undefined) return;
     const isKnownToFail = version === newVersion && this.pcs.some((other) => other !== pc && other.hasFailed);
@@ -296,6 +354,9 @@ class Room implements ModelRoom {
     server.hear(node, 'root');
     if (isTrial) this.askForOrder(pc, this.faultOf(pc) === 'broken' ? 'failed' : 'root');
     if (this.faultOf(pc) === 'broken') promise(pc.power === 'starting', 'a PC hangs instead of falling back');
+    if (this.faultOf(pc) !== 'frozen') return;
+    promise(isTrial, 'a PC freezes without a watchdog');
+    pc.power = 'frozen';
   }
 
   private askForOrder(pc: Pc, state: 'root' | 'failed'): void {
@@ -305,6 +366,10 @@ class Room implements ModelRoom {
     if (order === 'end') promise(this.faultOf(pc) !== 'no-desktop', 'a version without a desktop passes its trial');
     if (order !== 'reset') return;
     pc.power = 'starting';
+    this.noteFallback(pc);
+  }
+
+  private noteFallback(pc: Pc): void {
     if (this.server.versions.trialOf(this.nodeOf(pc), pc.version)?.state === 'fell-back' && this.isWatched(pc))
       pc.hasFailed = true;
   }
@@ -317,17 +382,22 @@ class Room implements ModelRoom {
       stage,
       image: pc.version,
       uptime: pc.uptime,
-      uses: pc.hasPerson ? ['person'] : [],
+      uses: [...(pc.hasPerson ? ['person'] : []), ...(pc.queue.hasJob ? ['batch-job'] : [])],
       failedUnits: fault === 'unit' ? ['cups.service'] : [],
       loginScreen: fault === 'no-desktop' ? undefined : 'shown',
     });
   }
 
+  private checkCurrent(): void {
+    if (this.disk.current === oldVersion) return;
+    promise(this.isAsked || !this.pcs.some((pc) => pc.hasFailed), 'a failed version is current');
+    this.isAsked = true;
+  }
+
   private checkPromises(): void {
     promise(this.broken === undefined, this.broken ?? '');
     const progress = this.server.progress();
-    const hasFailed = this.pcs.some((pc) => pc.hasFailed);
-    promise(!hasFailed || this.isAsked || this.disk.current === oldVersion, 'a failed version is current');
+    this.checkCurrent();
     if (progress?.state === 'stopped')
       promise(this.setting.fault !== 'none' || this.wasDisturbed, 'a good version is stopped');
     for (const pc of this.pcs) {
@@ -355,6 +425,10 @@ class Room implements ModelRoom {
       await this.pass(1);
     }
     if (this.pcs.some((pc) => pc.power === 'off' && pc.leftOff === undefined) && this.isOpen()) await this.pass(21);
+    if (this.slurm === undefined || this.server.progress()?.state === 'stopped') return;
+    await this.pass(2);
+    for (const { power, uptime, queue } of this.pcs)
+      promise(power !== 'on' || uptime < 180 || queue.reason === undefined, 'a running PC stays drained');
   }
 }
 
@@ -362,6 +436,8 @@ const settings = fc.record<Setting>({
   fault: fc.constantFrom(...faults),
   firstFaulty: fc.nat(pcCount - 1),
   startsAt: fc.constantFrom(undefined, 7 * 60 + 50, 12 * 60, 16 * 60 + 50),
+  batch: fc.constantFrom(undefined, undefined, ...queues),
+  hasBmcs: fc.boolean(),
 });
 
 const events = fc.array(

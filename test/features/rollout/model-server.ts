@@ -10,8 +10,15 @@ import { Timekeeper } from '../../../src/features/hours/timekeeper.ts';
 import type { Progress } from '../../../src/features/rollout/progress.ts';
 import { type Rollout, rolloutSchema } from '../../../src/features/rollout/rollout.ts';
 import { RolloutRunner } from '../../../src/features/rollout/runner.ts';
+import { type DrainedReservations, withQueueState } from '../../../src/features/slurm/reserved-nodes.ts';
 import { BootVersions } from '../../../src/nodes/images/boot-versions.ts';
-import { afterClockStep, type BootStage, observe, type SeenMachine } from '../../../src/nodes/machines/observed.ts';
+import {
+  afterClockStep,
+  type BootStage,
+  isSilent,
+  observe,
+  type SeenMachine,
+} from '../../../src/nodes/machines/observed.ts';
 import { type FarmStatus, farmStatus } from '../../../src/nodes/machines/status.ts';
 import type { ServerContext } from '../../../src/server/feature-server.ts';
 import { oldVersion } from './simulated-farm.ts';
@@ -22,6 +29,7 @@ export class ModelDisk {
   current = oldVersion;
   rollouts: readonly Rollout[] = [];
   openings: Openings = { wasOnIn: {} };
+  drained: DrainedReservations = [];
   readonly records = new Map<string, NodeRecord>();
   readonly machines = new Map<string, SeenMachine>();
 }
@@ -30,6 +38,7 @@ export class ModelDisk {
 export interface ModelRoom {
   order(node: Node, program: 'reboot' | 'poweroff'): readonly string[];
   wake(node: Node): void;
+  bmcSaysOff(node: Node): boolean;
 }
 
 const neverAborted = new AbortController().signal;
@@ -57,6 +66,7 @@ export class ModelServer {
     const images = {
       current: (name: string) => (name === 'lab' ? disk.current : undefined),
       exists: () => true,
+      isOutdated: () => false,
       chosenAt: () => 0,
     };
     this.versions = new BootVersions(images, () => [this.trials, this.runner]);
@@ -66,7 +76,7 @@ export class ModelServer {
       clock,
       bootVersions: this.versions,
       bootAction: () => 'default',
-      checkPower: () => {},
+      checkPower: (nodes: readonly Node[]) => this.noteOff(nodes.filter((node) => room.bmcSaysOff(node))),
       hasWaitingRevert: () => false,
       waitingClients: () => [],
       status: () => this.status(),
@@ -140,12 +150,28 @@ export class ModelServer {
       true,
       this.clock.now(),
     );
-    return { ...status, nodes: this.runner.withReservations(status.nodes, this.runner.inForce()) };
+    const { batch } = this.live.published.farm;
+    const nodes = this.runner.withReservations(status.nodes, this.runner.inForce()).map((node) => ({
+      ...(batch === undefined ? node : withQueueState(node, this.disk.drained)),
+      keptOn: this.timekeeper.isOpen.get(node.name),
+      sleepsByQueue: batch?.sleepSeconds !== undefined,
+    }));
+    return { ...status, nodes };
   }
 
   progress(): Progress | undefined {
     const [rollout] = this.runner.all();
     return rollout && this.runner.progress(rollout, this.status().nodes);
+  }
+
+  private noteOff(nodes: readonly Node[]): void {
+    this.followClock();
+    const at = this.clock.now();
+    for (const machine of this.disk.machines.values()) {
+      const { mac } = machine;
+      if (isSilent(machine, at) && nodes.some((node) => node.mac === mac))
+        this.disk.machines.set(mac, observe(machine, { mac, stage: 'leaving', at, hasLostPower: true }));
+    }
   }
 
   private followClock(): void {

@@ -1,4 +1,4 @@
-// Tests roll-outs, trials and opening hours together, in rooms with random events. FARM_RUNS=10000 plays more rooms.
+// Tests roll-outs, trials, opening hours and Slurm together, with random events. FARM_RUNS=10000 plays more rooms.
 import * as fc from 'fast-check';
 import { it } from 'vitest';
 import { keepsPromises } from './model-room.ts';
@@ -10,6 +10,25 @@ it(
   () => fc.assert(keepsPromises, { numRuns }),
   numRuns * 500,
 );
+
+it('a PC is not woken that somebody shuts down while Slurm empties it for a roll-out', () => {
+  const events = [
+    { kind: 'login', choice: 0, minutes: 1 },
+    { kind: 'roll-out', choice: 0, minutes: 1 },
+    { kind: 'shut-down', choice: 1, minutes: 1 },
+  ] as const;
+  const setting = { fault: 'none', firstFaulty: 0, startsAt: 12 * 60, batch: 'slurm' } as const;
+  return fc.assert(keepsPromises, { numRuns: 1, examples: [[setting, [...events]]] });
+});
+
+it('a disk that is full for long stops no good version', () => {
+  const events = [
+    { kind: 'roll-out', choice: 0, minutes: 1 },
+    { kind: 'disk', choice: 0, minutes: 40 },
+  ] as const;
+  const setting = { fault: 'none', firstFaulty: 0, startsAt: undefined } as const;
+  return fc.assert(keepsPromises, { numRuns: 1, examples: [[setting, [...events]]] });
+});
 
 it('a repeated roll-out does not excuse a unit that failed while its node was lost', () => {
   const events = [
