@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { type Clock, steadyOf } from '../../base/clock.ts';
+import { type Clock, steadyOf, watchSteps } from '../../base/clock.ts';
 import { errorMessage } from '../../base/errors.ts';
 import type { JournaledMap } from '../../base/journal/journaled-map.ts';
 import type { AgentReport } from '../../cluster/messages/server/report.ts';
@@ -46,8 +46,11 @@ type Records = Pick<JournaledMap<NodeRecord>, 'get' | 'values' | 'set' | 'close'
 /** The server's answer to images/initramfs/trial-watch. */
 export type Order = 'wait' | 'reset' | 'end';
 
-/** `tick` runs every second. After a longer gap than this, the server was frozen. */
+/** `tick` runs every second. After a longer gap than this, the server was frozen or suspended. */
 const maxTickGapMs = 20_000;
+
+/** Kernel arguments that turn an oops or a lockup into a panic. images/initramfs/trial-watch takes each one back. */
+const freezeArgs = ['oops=panic', 'softlockup_panic=1', 'nmi_watchdog=panic'];
 
 /** Finds the version in the detail of the initramfs's last report, which names the root. */
 const rootPattern = /\/([\w.-]+\/[0-9a-f]{12})(?:\/root\.squashfs)?$/;
@@ -64,6 +67,7 @@ export class BootTrials implements VersionPolicy {
   private readonly roots = new Map<string, ImageVersion | undefined>();
   /** Saves reading a manifest for each DHCP request. */
   private readonly initramfsFeatures = new Map<string, boolean>();
+  private readonly clockStep: () => number;
   private outageAt: number;
   private crowdedAt = Number.NEGATIVE_INFINITY;
   private tickedAt: number;
@@ -72,6 +76,7 @@ export class BootTrials implements VersionPolicy {
     this.context = context;
     this.records = open((error) => this.logUnkept(error));
     this.clock = steadyOf(context.clock);
+    this.clockStep = watchSteps(context.clock);
     this.outageAt = this.clock.now();
     this.tickedAt = this.outageAt;
   }
@@ -96,14 +101,17 @@ export class BootTrials implements VersionPolicy {
   kernelArgs(node: Node, version: ImageVersion): readonly string[] {
     if (this.trialOf(node, version)?.state !== 'pending') return [];
     const seconds = silenceSeconds(this.circumstances().deadlineSeconds);
-    return [`panic=${seconds}`, `farm.trial=${version},${seconds}`];
+    // The watcher of an outdated version would not take them back.
+    const onFreeze = this.context.images.isOutdated(version) ? [] : freezeArgs;
+    return [...onFreeze, `panic=${seconds}`, `farm.trial=${version},${seconds}`];
   }
 
   /** Notes what the rules must know of the server itself. */
   tick(): void {
     const { live, waitingClients } = this.context;
     const now = this.clock.now();
-    if (now - this.tickedAt > maxTickGapMs) this.outageAt = now;
+    // The steady clock stands still while the machine is suspended, so a suspension shows as a step of the wall clock.
+    if (now - this.tickedAt + Math.max(0, this.clockStep()) > maxTickGapMs) this.outageAt = now;
     this.tickedAt = now;
     for (const client of waitingClients()) {
       this.crowdedAt = now;

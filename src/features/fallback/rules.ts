@@ -51,7 +51,7 @@ export interface Circumstances {
 /** A node calls every five seconds. After a longer gap than this, its network or the server has been away. */
 const maxCallGapMs = 60_000;
 
-/** Returns how long a PC waits before it restarts by itself, after a kernel panic or with a dead network. */
+/** Returns how long a PC waits before it restarts by itself, after a kernel panic, a freeze, or with a dead network. */
 export function silenceSeconds(deadlineSeconds: number): number {
   return Math.max(30, Math.round(deadlineSeconds / 5));
 }
@@ -64,7 +64,7 @@ function firmwareSeconds(deadlineSeconds: number): number {
 const silentEnds = {
   kernel: 'it never reached the server: its network card does not work, or its kernel panics',
   network: 'it stopped in its initramfs and restarted, probably after a kernel panic',
-  root: 'it stopped after starting its init and restarted: its kernel panicked, or it lost its network',
+  root: 'it stopped after starting its init and restarted: its kernel panicked or froze, or it lost its network',
 } as const;
 
 /**
@@ -107,8 +107,9 @@ export function judgeCall(
   report: AgentReport | undefined,
   { now, deadlineSeconds, outageAt, crowdedAt }: Circumstances,
 ): Judgement {
-  const hasCalled = before.boot !== undefined;
-  const wasCutOff = call.state === 'stalled' || (hasCalled && now - before.lastSignAt > maxCallGapMs);
+  // The node's clock counts too, since all clocks of a server stand still in a virtual machine that is paused.
+  const gapMs = Math.max(now - before.lastSignAt, (call.uptimeSeconds - (before.uptimeSeconds ?? 0)) * 1000);
+  const wasCutOff = call.state === 'stalled' || (before.boot !== undefined && gapMs > maxCallGapMs);
   const hasRoot = before.progress === 'root' || call.state === 'root' || call.state === 'stalled';
   const clockStartedAt = wasCutOff ? now : Math.max(before.clockStartedAt ?? now, outageAt, crowdedAt);
   const trial: TrialBoot = {

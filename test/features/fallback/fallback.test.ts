@@ -8,6 +8,7 @@ import type { DoctorContext } from '../../../src/feature.ts';
 import { doctor, heldVersions } from '../../../src/features/fallback/findings.ts';
 import { collectGarbage, removeVersion, rollBack, useVersion } from '../../../src/nodes/images/change-images.ts';
 import { imageUses } from '../../../src/nodes/images/image-uses.ts';
+import { makeImage } from '../../support/made-image.ts';
 import { needs } from '../../support/needs.ts';
 import { Boot, TrialFarm } from './trial-farm.ts';
 
@@ -34,12 +35,19 @@ describe('a boot is a trial', () => {
   it('of a version on which the node has not been up, until it is', async () => {
     const { farm, next } = await updatedFarm();
     const boot = await Boot.start(farm);
-    expect(boot.menu).toContain(`panic=120 farm.trial=${next},120`);
+    expect(boot.menu).toContain(`oops=panic softlockup_panic=1 nmi_watchdog=panic panic=120 farm.trial=${next},120`);
     await boot.report({ stage: 'agent', system: 'starting' });
     expect(await boot.call('root')).toBe('wait');
     await boot.report({ system: 'degraded' });
     expect(await boot.call('root')).toBe('end');
-    expect((await Boot.load(farm)).menu).not.toMatch(/panic=|farm\.trial/);
+    expect((await Boot.load(farm)).menu).not.toMatch(/panic|farm\.trial/);
+  });
+
+  it('whose kernel gets no argument that the watcher of an outdated version would leave in force', async () => {
+    const { farm } = await updatedFarm();
+    await makeImage(join(farm.directory, 'images'), { name: 'small', files: { old: '' }, isOutdated: true });
+    const { node, version } = await Boot.load(farm);
+    expect(farm.wiring.state.plan(node)?.kernelArgs).toEqual(['panic=120', `farm.trial=${version},120`]);
   });
 
   it('also without an agent', async () => {
@@ -99,7 +107,7 @@ describe('a boot is a trial', () => {
     const { farm } = await updatedFarm();
     const { node } = await Boot.load(farm);
     expect(farm.wiring.state.plan(node, 'shell')?.kernelArgs).toEqual([]);
-    expect(farm.wiring.state.plan(node)?.kernelArgs).toHaveLength(2);
+    expect(farm.wiring.state.plan(node)?.kernelArgs).toContain('panic=120');
   });
 
   it.each([
@@ -227,6 +235,8 @@ describe('no trial fails because of', () => {
   it.each<[string, (farm: TrialFarm, boot: Boot) => unknown]>([
     ['a restart of the server', (farm) => farm.restart(300)],
     ['a frozen server', (farm) => (farm.now += 40_000)],
+    ['a suspended server', (farm) => farm.suspend(40)],
+    ['a server in a paused virtual machine', (_, boot) => (boot.unseenSeconds += 300)],
     ['a pulled cable', (farm) => farm.pass(300)],
     ['an NFS server that does not answer', (_, boot) => boot.keepCalling(2 * deadline, 'stalled')],
   ])('%s, after which the boot gets its whole deadline again', async (_, disturb) => {

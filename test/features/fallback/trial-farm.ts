@@ -28,6 +28,7 @@ export class TrialFarm {
   hasWaitingRevert = false;
   wiring: Wiring;
   private versions = 0;
+  private suspendedMs = 0;
 
   constructor(settings = '') {
     initFarm(this.directory, { name: 'lab', interface: 'eth1', address: '10.11.0.1/24' }, []);
@@ -59,6 +60,12 @@ export class TrialFarm {
       this.now += Math.min(left, 5) * 1000;
       vi.advanceTimersByTime(1000);
     }
+  }
+
+  /** Lets time pass in which the server's steady clock stands still. */
+  suspend(seconds: number): void {
+    this.now += seconds * 1000;
+    this.suspendedMs += seconds * 1000;
   }
 
   async restart(awaySeconds = 1): Promise<void> {
@@ -96,7 +103,7 @@ export class TrialFarm {
       scriptTemplate: scriptTemplate(),
       openPage: () => ({ close() {}, has: () => false }) as unknown as ReturnType<WiringOptions['openPage']>,
       log: () => {},
-      clock: { now: () => this.now },
+      clock: { now: () => this.now, steady: { now: () => this.now - this.suspendedMs } },
     });
     void wiring.features[0]?.start?.();
     return wiring;
@@ -118,6 +125,8 @@ export class Boot {
   private calls = 0;
   menu = '';
   version = '';
+  /** The time that has passed for the PC, but on no clock of the server. */
+  unseenSeconds = 0;
 
   private constructor(farm: TrialFarm) {
     this.farm = farm;
@@ -191,7 +200,7 @@ export class Boot {
   }
 
   private get uptime(): number {
-    return (this.farm.now - this.startedAt) / 1000;
+    return (this.farm.now - this.startedAt) / 1000 + this.unseenSeconds;
   }
 
   private async request(target: string, body?: Buffer, headers = {}): Promise<string> {

@@ -17,6 +17,7 @@ sleep() {
 }
 sh() { echo "$4" >TOP/state && cat TOP/order; }
 reboot() { echo resets && exit 0; }
+kill() { echo "$1" >>TOP/killed; }
 arping() { :; }
 ip() { cat TOP/addresses; }
 dmesg() { cat TOP/log; }
@@ -25,6 +26,7 @@ dmesg() { cat TOP/log; }
 const booted = {
   order: '',
   log: '',
+  killed: '',
   addresses: '2: eth0    inet 10.11.0.10/24 scope global eth0\n',
   'proc/uptime': '1.00 0\n',
   'proc/cmdline': 'farm.server=10.11.0.1 panic=120\n',
@@ -113,6 +115,30 @@ describe.runIf(hasBusybox)('the process that watches a trial', () => {
     const files = { order: 'end\n', 'proc/cmdline': `${commandLine}\n`, 'proc/sys/kernel/panic': `${panic}\n` };
     const { outcome, read } = watch(files);
     expect([outcome, read('proc/sys/kernel/panic')]).toEqual(['ends', left]);
+  });
+
+  const freezeArgs = 'oops=panic softlockup_panic=1 nmi_watchdog=panic';
+  const settings = ['panic_on_oops', 'softlockup_panic', 'hardlockup_panic'].map((name) => `proc/sys/kernel/${name}`);
+  const armed = {
+    ...Object.fromEntries(settings.map((path) => [path, '1\n'])),
+    'proc/cmdline': `${freezeArgs} panic=120\n`,
+    'run/farm/trial/feeder-55': '',
+    'proc/55/cmdline': 'watchdog\0-F\0',
+    'run/farm/trial/feeder-56': '',
+    'proc/56/cmdline': 'bash\0',
+  };
+  it.each([
+    ['stays armed while nobody is there', { order: 'wait\n' }, ['', '1', '1', '1']],
+    ['is disarmed at the end', { order: 'end\n' }, ['55', '0', '0', '0']],
+    ['is disarmed when a user comes', { order: 'wait\n', ...process(1000) }, ['55', '0', '0', '0']],
+    ['is disarmed by a shell in the initramfs', { 'run/farm/trial/stop': '' }, ['55', '0', '0', '0']],
+    [
+      "keeps the profile's own argument",
+      { order: 'end\n', 'proc/cmdline': `oops=panic ${freezeArgs} panic=120\n` },
+      ['55', '1', '0', '0'],
+    ],
+  ])('the reset after a freeze %s', (_, files, expected) => {
+    expect(['killed', ...settings].map(watch({ ...armed, ...files }).read)).toEqual(expected);
   });
 
   it.each([
