@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { FarmError, systemCode } from '../base/errors.ts';
-import { readInput } from '../base/files/read-input.ts';
+import { readInput, refuseMany } from '../base/files/read-input.ts';
 import { decodeLossless } from '../base/lossless-text.ts';
 import { shellWord } from '../base/shell.ts';
-import { readYaml } from '../base/yaml/file.ts';
+import { maxItems, readYaml } from '../base/yaml/file.ts';
 import { withYamlSpacing } from '../base/yaml/spacing.ts';
 import { configFile } from './directory.ts';
 import type { Farm } from './farm.ts';
@@ -48,6 +48,7 @@ export function loadFarm(directory: string): Farm {
 
 /** Reads and checks the `text` of a farm.yaml in `directory`. Throws as `loadFarm`. */
 export function parseFarm(text: string, directory: string): Farm {
+  refuseMany(text, join(directory, configFile), /\n/g, maxItems, 'lines');
   const quick = quickFarm(text, directory);
   if (quick !== undefined) return quick;
   const file = readYaml(text, join(directory, configFile), (value) => validateFarm(value, directory), keepVarsSpelling);

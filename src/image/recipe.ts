@@ -1,13 +1,13 @@
 // Reads image recipes, the YAML files that list packages, files and settings of a node's root file system.
 
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { readdirSync, statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type Document, parseDocument } from 'yaml';
 import * as z from 'zod';
 import { FarmError, systemCode } from '../base/errors.ts';
 import { noBreakSpace, shebangProblem, withPlainLineEnds } from '../base/files/plain-spacing.ts';
-import { readInput, refuseHugeFile } from '../base/files/read-input.ts';
+import { type InputKind, readInput } from '../base/files/read-input.ts';
 import { printable } from '../base/printable.ts';
 import { describeZodIssue, didYouMean, toValidationIssues, type ValidationIssue } from '../base/validation-errors.ts';
 import { type Checked, readYaml } from '../base/yaml/file.ts';
@@ -239,7 +239,6 @@ function findRecipe(nameOrPath: string, directory: string): { readonly text: str
   const hint = isPath
     ? 'correct the path, or give the name of a built-in recipe'
     : `there are: ${recipeNames().join(', ')}; or give the path of your own`;
-  refuseHugeFile(path);
   return {
     text: read(
       path,
@@ -373,7 +372,7 @@ function recipeFile(at: string, file: z.infer<typeof fileSchema>, recipe: string
   if ('link' in file) return { path, kind: 'symlink', target: Buffer.from(file.link).toString('latin1') };
   const mode = Number.parseInt(file.mode, 8);
   if ('content' in file) return { path, kind: 'file', content: Buffer.from(file.content), mode };
-  return { path, kind: 'file', content: readBeside(recipe, file.source, `the source of ${at}`), mode };
+  return { path, kind: 'file', content: readBeside(recipe, file.source, `the source of ${at}`, 'copied'), mode };
 }
 
 function repositoryKey(name: string, file: string, recipe: string): Buffer {
@@ -430,14 +429,14 @@ function hasCrLineEnds(script: Buffer): boolean {
   return text.includes('\n') ? /^[^\n]*\r\n/.test(text) : /^#.*\r|\r$/.test(text);
 }
 
-function readBeside(recipe: string, file: string, role: string): Buffer {
+function readBeside(recipe: string, file: string, role: string, kind?: InputKind): Buffer {
   const path = resolve(dirname(recipe), file);
-  return read(path, 'recipe.invalid', `${recipe}: there is no ${path}, ${role}`, 'correct the recipe');
+  return read(path, 'recipe.invalid', `${recipe}: there is no ${path}, ${role}`, 'correct the recipe', kind);
 }
 
-function read(path: string, code: string, message: string, hint: string): Buffer {
+function read(path: string, code: string, message: string, hint: string, kind?: InputKind): Buffer {
   try {
-    return readFileSync(path);
+    return readInput(path, kind);
   } catch (error) {
     if (systemCode(error) !== 'ENOENT') throw error;
     throw new FarmError(code, message, hint, error);

@@ -23,7 +23,7 @@ export const signatureSuffix = '.sig';
 export function readImageKey(path: string): KeyObject | undefined {
   let text: string;
   try {
-    text = withPlainSpacing(readInput(path).toString());
+    text = withPlainSpacing(readInput(path, 'settings').toString());
   } catch (error) {
     if (systemCode(error) === 'ENOENT') return undefined;
     throw new FarmError(
@@ -79,7 +79,9 @@ export async function isSignedWith(key: KeyObject | undefined, versionDirectory:
   const initramfs = join(versionDirectory, 'initramfs');
   const signature = `${initramfs}${signatureSuffix}`;
   const isSigned = existsSync(signature);
-  return key === undefined ? !isSigned : isSigned && readInput(signature).equals(await signFile(key, initramfs));
+  return key === undefined
+    ? !isSigned
+    : isSigned && readInput(signature, 'settings').equals(await signFile(key, initramfs));
 }
 
 /** Returns the signature of a file of any size. */

@@ -1,9 +1,11 @@
 // Format 1 has state/trust. Up to 0.6.0, a server that started applied `sealed` from farm.yaml at once. That key may have
 // been changed for the upgrade, so it is the state that tells how the running nodes have booted.
-import { readFileSync, statSync } from 'node:fs';
+
+import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseDocument } from 'yaml';
 import { unlessError } from '../base/errors.ts';
+import { readInput } from '../base/files/read-input.ts';
 import { configFile, stateDirectory } from '../config/directory.ts';
 import { hasServed, recordTrust, trustInForce } from '../config/trust-in-force.ts';
 import { readObserved } from '../nodes/machines/boot-state-store.ts';
@@ -40,6 +42,6 @@ function wasSealed(directory: string): boolean {
 
 /** Reads the key alone, because what an absent one means depends on this step. */
 function asksForSeal(directory: string): boolean {
-  const text = unlessError(['ENOENT'], () => readFileSync(join(directory, configFile), 'utf8')) ?? '';
+  const text = unlessError(['ENOENT'], () => readInput(join(directory, configFile)).toString()) ?? '';
   return parseDocument(text, { uniqueKeys: false }).get('sealed') === true;
 }

@@ -44,7 +44,7 @@ function passwordIn(path: string): string {
   try {
     if ((statSync(path).mode & 0o077) !== 0)
       throw new FarmError('power.password', `others may read the password in ${path}`, `chmod 600 ${shellWord(path)}`);
-    text = readInput(path).toString();
+    text = readInput(path, 'settings').toString();
   } catch (error) {
     if (systemCode(error) !== 'ENOENT') throw error;
     throw new FarmError(

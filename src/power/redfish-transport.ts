@@ -30,7 +30,9 @@ const maxRedirects = 3;
 export function openRedfish(address: string, { insecure, ca }: RedfishPower, directory: string): RedfishTransport {
   const service = new URL(`https://${address}/`);
   const named =
-    insecure === true || ca === undefined ? undefined : withPlainSpacing(readInput(resolve(directory, ca)).toString());
+    insecure === true || ca === undefined
+      ? undefined
+      : withPlainSpacing(readInput(resolve(directory, ca), 'settings').toString());
   const trust = { rejectUnauthorized: insecure !== true };
   return async ({ method, link, body, headers: own }) => {
     const text = body === undefined ? undefined : JSON.stringify(body);

@@ -163,7 +163,7 @@ const grubConfigByMac = 'configfile $prefix/grub.cfg-01-$net_default_mac\nexit\n
 
 function siblingTemplate({ origin }: MenuTemplate, name: string): MenuTemplate {
   const path = join(dirname(origin), name);
-  return { origin: path, text: readInput(path).toString() };
+  return { origin: path, text: readInput(path, 'settings').toString() };
 }
 
 /** Returns the path of a file in the plan's image, relative to the images directory. */

@@ -1,10 +1,11 @@
 // Serves per-node files over HTTP: the overlays and closed files of an in-memory root, the reinstall program, and
 // signatures.
-import { readFileSync } from 'node:fs';
+
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import type { Ipv4 } from '../base/addresses.ts';
 import { unlessError } from '../base/errors.ts';
+import { readInput } from '../base/files/read-input.ts';
 import type { HttpResponse } from '../boot/http/responses.ts';
 import type { HttpRequest } from '../boot/http/server.ts';
 import { imagesDirectory } from '../config/directory.ts';
@@ -78,7 +79,7 @@ function overlayOrProgram(
     };
   const isSignature = suffix !== undefined;
   if (file?.toLowerCase() === 'reinstall') {
-    const program = unlessError(['ENOENT'], () => readFileSync(join(live.directory, reinstallFile)));
+    const program = unlessError(['ENOENT'], () => readInput(join(live.directory, reinstallFile), 'data'));
     const isWithheld = program !== undefined && !access.isBooting(node);
     return bytesOrSignature(live, isWithheld ? withheldProgram : program, isSignature);
   }

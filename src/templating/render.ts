@@ -282,7 +282,9 @@ function compile(text: string, origin: string): Template {
   try {
     return compileStrictly(text);
   } catch (error) {
-    throw new FarmError('overlay.template', `${origin}: ${errorMessage(error)}`, 'correct the template', error);
+    // The library recurses, and so overflows the stack.
+    const message = error instanceof RangeError ? 'its blocks are nested too deeply' : errorMessage(error);
+    throw new FarmError('overlay.template', `${origin}: ${message}`, 'correct the template', error);
   }
 }
 

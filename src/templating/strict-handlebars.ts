@@ -4,7 +4,7 @@
 import Handlebars from 'handlebars';
 import { LRUCache } from 'lru-cache';
 import { wrapPartials } from './partials.ts';
-import { exceededLimit, RenderLimitError, type RenderUsage } from './work-limits.ts';
+import { exceededLimit, RenderLimitError, type RenderUsage, refuseLargeTags } from './work-limits.ts';
 
 /** Thrown by `{{omit}}`: the node does not get this file. */
 export class Omitted extends Error {}
@@ -61,6 +61,7 @@ const compiled = new LRUCache<string, Compiled>({
 function compileOnce(text: string): Compiled {
   const known = compiled.get(text);
   if (known !== undefined) return known;
+  refuseLargeTags(text);
   const program = handlebars.parse(text);
   const paths: hbs.AST.PathExpression[] = [];
   collectPaths(program, false, paths);

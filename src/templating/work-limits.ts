@@ -29,3 +29,18 @@ export function exceededLimit({ roundsAtOnce, rounds, depth, characters }: Rende
   if (depth > limits.depth) return `more than ${limits.depth} partials within each other`;
   return `more than ${rounds > limits.rounds ? limits.rounds : limits.roundsAtOnce} rounds of each and partials`;
 }
+
+/** The most characters in all tags of a template, and in one. The parser's time grows with them, and not with the text. */
+const maxTagCharacters = { all: 50_000, one: 2000 };
+
+/** Throws `RenderLimitError` for a template that is too large to parse. A comment's text does not count. */
+export function refuseLargeTags(template: string): void {
+  let all = 0;
+  for (const [tag] of template.matchAll(/\\\{\{|\{\{~?!|\{\{[^}]*/g)) {
+    all += tag.length;
+    if (tag.length > maxTagCharacters.one)
+      throw new RenderLimitError(`a tag has more than ${maxTagCharacters.one} characters`);
+    if (all > maxTagCharacters.all)
+      throw new RenderLimitError(`its tags have more than ${maxTagCharacters.all} characters`);
+  }
+}

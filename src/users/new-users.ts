@@ -6,6 +6,9 @@ import type { Person, UserProblem } from './person.ts';
 import { mainGroup, nextUid, type TakenAccounts } from './taken-accounts.ts';
 import { validateUser } from './validate-user.ts';
 
+/** The most problems that an error lists. A list with more is nearly always the wrong file. */
+const maxProblemsShown = 1000;
+
 /** Throws `users.invalid` with one line per problem. `moreProblems` checks what a feature has added to a person. */
 export function requireValidUsers(
   people: readonly Person[],
@@ -20,7 +23,9 @@ export function requireValidUsers(
   );
   if (lines.length === 0) return;
   const { compare } = new Intl.Collator('en', { numeric: true });
-  throw new FarmError('users.invalid', lines.sort(compare).join('\n'), 'nobody was added');
+  const shown = lines.slice(0, maxProblemsShown).sort(compare);
+  const rest = lines.length > shown.length ? [`and ${lines.length - shown.length} more`] : [];
+  throw new FarmError('users.invalid', [...shown, ...rest].join('\n'), 'nobody was added');
 }
 
 function formatProblem({ place, login, fullName }: Person, { message, hint }: UserProblem): string {

@@ -20,9 +20,14 @@ it('a farm of 1,000 nodes and 10,000 users opens, also with each key on a line o
 }, 60_000);
 
 it.each([
-  ['lines', '12:00:00 some: line of a log\n'.repeat(200_000)],
-  ['items on one line', `vars: { list: [${'1,'.repeat(200_000)}] }\n`],
-  ['nested lists', `vars:\n  ${'- '.repeat(200_000)}\n`],
-])('a file with too many %s is refused', (_, rest) => {
-  expect(() => parseFarm(head + rest, '/srv/lab')).toThrow('farm.yaml has more than 176000 lines and list items');
+  ['more than 176000 lines', '12:00:00 some: line of a log\n'.repeat(200_000)],
+  ['more than 176000 lines and list items', `vars: { list: [${'1,'.repeat(200_000)}] }\n`],
+  ['more than 176000 lines and list items', `vars:\n  ${'- '.repeat(200_000)}\n`],
+  ['more than 176000 keys', 'a: '.repeat(200_000)],
+  ['more than 44000 closing brackets', ']'.repeat(100_000)],
+  ['more than 176000 quotation marks', '"" '.repeat(100_000)],
+  ['more than 44000 anchors', '&a '.repeat(50_000)],
+  ['a line of more than 1000000 characters', `vars: { x: "${'a'.repeat(1_000_000)}" }`],
+])('a file that has %s is refused', (what, rest) => {
+  expect(() => parseFarm(head + rest, '/srv/lab')).toThrow(`farm.yaml has ${what}`);
 });

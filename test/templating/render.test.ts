@@ -94,15 +94,29 @@ describe('an overlay template', () => {
       1,
       /more than 128 MiB of text/,
     ],
-    ['text without each', '{{farm.text}}'.repeat(9000), 1, /more than 128 MiB of text/],
+    ['text without each', '{{farm.text}}'.repeat(3000), 1, /more than 128 MiB of text/],
   ])('a template that is too expensive fails with an error naming it: %s', (_, text, count, message) => {
     const many = Array.from({ length: count }, (_each, index) => ({ name: `n${index}` }));
-    const error = errorOf(() => render('etc/large.hbs', text, { farm: { text: 'x'.repeat(20_000) }, nodes: many }));
+    const error = errorOf(() => render('etc/large.hbs', text, { farm: { text: 'x'.repeat(50_000) }, nodes: many }));
     expect(error).toMatchObject({
       code: 'overlay.limit',
       message: expect.stringMatching(/^\/overlay\/etc\/large\.hbs.*too much work/),
     });
     expect(error.message).toMatch(message);
+  });
+
+  it.each([
+    ['its tags have more than 50000 characters', '{{farm.name}}'.repeat(5000)],
+    ['its tags have more than 50000 characters', '\\{{'.repeat(20_000)],
+    ['a tag has more than 2000 characters', `{{a ${'(a '.repeat(1000)}}}`],
+  ])('a template is not parsed if %s', (message, text) => {
+    const error = errorOf(() => render('etc/large.hbs', text, { farm: {}, nodes: [] }));
+    expect(error.message).toBe(`/overlay/etc/large.hbs: ${message}`);
+  });
+
+  it('a long comment counts as text', () => {
+    const text = `{{! ${'word '.repeat(20_000)}}}text`;
+    expect(render('a.hbs', text, { farm: {}, nodes: [] })).toEqual([['a', '644', 'text']]);
   });
 
   it.each([

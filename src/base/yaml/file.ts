@@ -1,7 +1,7 @@
 // Parses and validates a YAML file, reporting errors with line and column.
 
 import { type Document, isMap, isNode, isPair, isScalar, isSeq, LineCounter, parseDocument } from 'yaml';
-import { FarmError } from '../errors.ts';
+import { refuseLongLines, refuseMany } from '../files/read-input.ts';
 import type { ValidationIssue } from '../validation-errors.ts';
 import { noBreakSpaceNote, withYamlSpacing } from './spacing.ts';
 import { AliasError, plainValue } from './value.ts';
@@ -22,7 +22,19 @@ const maxReportedErrors = 40;
  * The most lines and list items that the parser is given, since its time and memory grow with them, and not with the
  * bytes. That is 16 for each of 1,000 nodes and 10,000 users.
  */
-const maxItems = 176_000;
+export const maxItems = 176_000;
+
+/** In a file that is no YAML, each special character can be an error of its own, which costs more than an item. */
+const limits = [
+  [/[\n,[{]|[-?] /g, maxItems, 'lines and list items'],
+  [/: /g, maxItems, 'keys'],
+  [/[\]}]/g, maxItems / 4, 'closing brackets'],
+  [/["']/g, maxItems, 'quotation marks'],
+  [/[&*!\\]/g, maxItems / 4, 'anchors, aliases, tags and backslashes'],
+] as const;
+
+/** The longest line, which can hold 1,000 nodes as JSON. */
+const maxLineLength = 1_000_000;
 
 /**
  * Parses `text`; `file` is used in messages. `prepare` may modify the document before `check` validates its plain
@@ -45,10 +57,16 @@ function readExactly<Data>(
   check: (value: unknown) => Checked<Data>,
   prepare: (document: Document) => void,
 ): YamlFile<Data> {
-  refuseManyItems(text, file);
+  for (const [pattern, max, what] of limits) refuseMany(text, file, pattern, max, what);
+  refuseLongLines(text, file, maxLineLength);
   const lines = new LineCounter();
   // The parser's duplicate key check is quadratic and takes seconds for thousands of nodes.
-  const document = parseDocument(text, { uniqueKeys: false, logLevel: 'error', lineCounter: lines });
+  const document = parseDocument(text, {
+    uniqueKeys: false,
+    logLevel: 'error',
+    prettyErrors: false,
+    lineCounter: lines,
+  });
   const location = (offset: number): string => {
     const { line, col } = lines.linePos(offset);
     return `${file}:${line}:${col}`;
@@ -57,7 +75,7 @@ function readExactly<Data>(
   if (error !== undefined) {
     return {
       kind: 'syntax',
-      message: `${location(error.pos[0])}: ${error.message.replace(/ at line \d+, column \d+:?[\s\S]*/, '')}${noBreakSpaceNote(text, error.pos[0])}`,
+      message: `${location(error.pos[0])}: ${error.message}${noBreakSpaceNote(text, error.pos[0])}`,
     };
   }
   prepare(document);
@@ -85,21 +103,6 @@ function readExactly<Data>(
     message: [...shown.map(positioned), ...rest].join('\n'),
     withoutPositions: [...shown.map(plain), ...rest].join('\n'),
   };
-}
-
-function refuseManyItems(text: string, file: string): void {
-  if (
-    text
-      .matchAll(/[\n,[{]|[-?] /g)
-      .drop(maxItems)
-      .next().done === true
-  )
-    return;
-  throw new FarmError(
-    'file.too-large',
-    `${file} has more than ${maxItems} lines and list items`,
-    'check that this is the right file, and that no program has appended to it',
-  );
 }
 
 interface LocatedIssue extends ValidationIssue {

@@ -72,7 +72,7 @@ export function readTls(files: TlsFiles): TlsMaterial {
 function readPem(source: string, what: string): string {
   if (pem.test(source)) return source;
   try {
-    return withPlainSpacing(readInput(source).toString());
+    return withPlainSpacing(readInput(source, 'settings').toString());
   } catch (error) {
     if (systemCode(error) === 'ENOENT') {
       throw new FarmError(

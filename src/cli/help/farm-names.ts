@@ -1,8 +1,8 @@
 // Completion candidates from a farm: nodes, tags, profiles, networks, images and overlay files.
 
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
+import { readInput } from '../../base/files/read-input.ts';
 import { configFile, overlayDirectory } from '../../config/directory.ts';
 import type { Farm } from '../../config/farm.ts';
 import { loadFeatureSettings } from '../../config/features.ts';
@@ -38,7 +38,7 @@ async function namesIn(directory: string, kind: NameKind, word: string): Promise
   }
   if (kind === 'nodes' && /^[^@%]/.test(word)) {
     // Fast path: this cannot be a tag or profile, so skip YAML parsing and validation.
-    const lines = readNodeLines(readFileSync(join(directory, configFile), 'utf8'));
+    const lines = readNodeLines(readInput(join(directory, configFile)).toString());
     if (lines !== undefined) return ['all', ...lines.nodes.keys()];
   }
   const [{ loadFarm }] = await Promise.all([import('../../config/config.ts'), loadFeatureSettings()]);

@@ -1,8 +1,10 @@
 // The farm's secret in state/key, from which the keys of agents, file handles and nginx are derived.
+
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
+import { readInput } from '../../base/files/read-input.ts';
 import { replaceFile } from '../../base/files/replace-file.ts';
 import { stateDirectory } from '../directory.ts';
 import { runAsServerHint } from './control-client.ts';
@@ -33,7 +35,7 @@ export function readKey(directory: string): Buffer {
   const path = keyFile(directory);
   let text: string;
   try {
-    text = readFileSync(path, 'utf8').trim();
+    text = readInput(path, 'settings').toString().trim();
   } catch (error) {
     const hint = systemCode(error) === 'EACCES' ? runAsServerHint : lostKeyHint;
     throw new FarmError('key.missing', `the farm's key ${path} cannot be read: ${errorMessage(error)}`, hint, error);

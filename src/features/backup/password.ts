@@ -60,7 +60,7 @@ export async function preparePassword(options: PasswordOptions): Promise<void> {
   const reason = `The only password of the backups is in ${backup.passwordFile}, and would be lost with the farm. Choose another, and keep it away from this server.`;
   const fresh = given ?? (isPasswordKnown(farm) ? undefined : await ask?.(reason));
   const chosen = fresh ?? unlessGone(() => readFileSync(chosenFile(directory), 'utf8'));
-  if (chosen !== undefined && fileText(chosen) !== readInput(backup.passwordFile).toString())
+  if (chosen !== undefined && fileText(chosen) !== readInput(backup.passwordFile, 'settings').toString())
     await addKey(options, chosen);
   if (fresh !== undefined) savePassword(chosenFile(directory), fresh);
 }
@@ -72,7 +72,7 @@ function readGiven(directory: string, file: string): string {
       `the password in ${file} would be lost with the farm`,
       'name a file outside the farm, and keep that password away from this server',
     );
-  const bytes = readInput(file);
+  const bytes = readInput(file, 'settings');
   if (!isUtf8(bytes))
     throw new FarmError('backup.password', `${file} is not text`, 'name a file with a password that you can type');
   return bytes.toString();

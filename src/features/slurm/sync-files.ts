@@ -1,16 +1,8 @@
 // Reads and synchronizes flat directories of text files.
-import {
-  chmodSync,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+
+import { chmodSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { readInput } from '../../base/files/read-input.ts';
 import type { Files } from './slurm-conf.ts';
 
 /** Skips hidden and editor backup files. A missing directory counts as empty. */
@@ -19,7 +11,7 @@ export function readFiles(directory: string): Files {
   const files = names
     .sort()
     .filter((name) => statSync(join(directory, name), { throwIfNoEntry: false })?.isFile() === true);
-  return new Map(files.map((name) => [name, readFileSync(join(directory, name), 'utf8')]));
+  return new Map(files.map((name) => [name, readInput(join(directory, name)).toString()]));
 }
 
 /**

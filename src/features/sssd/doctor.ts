@@ -1,7 +1,9 @@
 // Checks for `farm doctor` that SSSD has its configuration, and is in the nodes' images or on the server.
-import { existsSync, readFileSync, statSync } from 'node:fs';
+
+import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { unlessError } from '../../base/errors.ts';
+import { readInput } from '../../base/files/read-input.ts';
 import { shellWord } from '../../base/shell.ts';
 import type { Farm } from '../../config/farm.ts';
 import { trustOf } from '../../config/trust.ts';
@@ -53,8 +55,8 @@ function configurationFindings(farm: Farm, path: string): readonly Finding[] {
       },
     ];
   // A user who may not read the file cannot check it.
-  const text = unlessError(['EACCES'], () => readFileSync(path, 'utf8'));
-  if (text === undefined || /^\s*services\s*=(?=.*\bnss\b)(?=.*\bpam\b)/m.test(text)) return [];
+  const text = unlessError(['EACCES'], () => readInput(path, 'settings').toString());
+  if (text === undefined || /^[ \t]*services[ \t]*=(?=.*\bnss\b)(?=.*\bpam\b)/m.test(text)) return [];
   const hint = 'write `services = nss, pam` into its section [sssd]';
   return [{ check, state: 'bad', message: `${path} does not start the services that logins need`, hint }];
 }

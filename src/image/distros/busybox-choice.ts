@@ -15,7 +15,7 @@ function isStatic(program: Buffer): boolean {
 
 /** Throws `image.busybox`. */
 export function requireStatic(path: string): void {
-  if (existsSync(path) && isStatic(readInput(path))) return;
+  if (existsSync(path) && isStatic(readInput(path, 'data'))) return;
   throw new FarmError(
     'image.busybox',
     existsSync(path) ? `${path} is not a statically linked program for x86-64` : `busybox was not found at ${path}`,
@@ -30,7 +30,8 @@ export async function chooseBusybox(
   directory: string,
   signal: AbortSignal,
 ): Promise<string> {
-  if (kit === undefined && existsSync(serverBusybox) && isStatic(readInput(serverBusybox))) return serverBusybox;
+  if (kit === undefined && existsSync(serverBusybox) && isStatic(readInput(serverBusybox, 'data')))
+    return serverBusybox;
   // busybox lists its applets only under this name.
   const path = join(directory, 'chosen', 'busybox');
   mkdirSync(join(directory, 'chosen'), { recursive: true });

@@ -80,7 +80,7 @@ function loginFiles(env: NodeJS.ProcessEnv): readonly { readonly path: string; r
 
 function readLogins(path: string, named: boolean): string | undefined {
   try {
-    return readInput(path).toString();
+    return readInput(path, 'settings').toString();
   } catch (error) {
     if (systemCode(error) === 'ENOENT' && !named) return undefined;
     throw new FarmError(

@@ -29,7 +29,7 @@ function dynamicIds(directory: string): readonly AccountId[] {
 
 function readIds(farm: string, image: string): readonly AccountId[] {
   const path = idsFile(farm, image);
-  return parseIds(unlessError(['ENOENT'], () => readInput(path).toString()) ?? '', path);
+  return parseIds(unlessError(['ENOENT'], () => readInput(path, 'settings').toString()) ?? '', path);
 }
 
 /** Returns the accounts of the current version, and those of all versions from the newest to the oldest. */

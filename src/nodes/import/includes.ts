@@ -57,7 +57,7 @@ export function includesOf(file: string, decoding: Decoding): ReadIncluded {
       if (once && seen.has(real)) return;
       if (open.has(real)) throw invalid(place, `${name} includes itself`);
       if (++count > maxFiles) throw invalid(place, `more than ${maxFiles} files are included`);
-      const text = withPlainSpaces(listText(readInput(name), name, decoding));
+      const text = withPlainSpaces(listText(readInput(name, 'data'), name, decoding));
       open.add(real);
       seen.add(real);
       read(text, name);

@@ -1,6 +1,7 @@
 // Reads users from LDIF (RFC 2849) with RFC 2307 and RFC 2798 attributes.
 // This reader reports each damaged line and goes on, so that one run names all that a user must correct.
 
+import { FarmError } from '../../../base/errors.ts';
 import { withPlainSpaces } from '../../../base/files/plain-spacing.ts';
 import { type AccountStatus, dayMs, shadowStatus } from '../../../config/users/account-status.ts';
 import type { Person, Secret, UserProblem } from '../../../users/person.ts';
@@ -13,6 +14,9 @@ interface Entry {
   /** Keyed by lowercase attribute name. */
   readonly values: Map<string, string[]>;
 }
+
+/** A file with more damaged lines than this is no LDIF, and is not read further. */
+const maxDamagedLines = 1000;
 
 const personClass = /^(?:posixaccount|inetorgperson|organizationalperson|person|user)$/i;
 
@@ -53,6 +57,7 @@ function entriesOf(
     const [, name, mark, value = ''] = /^([\w.-]+)(?:;[\w;=-]+)?:([:<]?) *(.*)$/s.exec(line) ?? [];
     const problem = lineProblem(name, mark, value);
     if (problem !== undefined) damaged.push({ place, faults: [problem] });
+    if (damaged.length > maxDamagedLines) throw noLdif(source, damaged[0]?.place);
     // `:<` is a URL reference, such as a photo, and is not fetched.
     if (name === undefined || problem !== undefined || mark === '<') continue;
     if (entry === undefined) {
@@ -63,6 +68,11 @@ function entriesOf(
     values.push(mark === ':' ? Buffer.from(value, 'base64').toString() : value);
   }
   return { entries, damaged };
+}
+
+function noLdif(source: string, firstPlace = source): FarmError {
+  const message = `${source} has more than ${maxDamagedLines} lines that are no LDIF; the first is ${firstPlace}`;
+  return new FarmError('import.invalid', message, 'check that this is the right file; nothing was imported');
 }
 
 function lineProblem(name: string | undefined, mark: string | undefined, value: string): UserProblem | undefined {

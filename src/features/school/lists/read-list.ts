@@ -1,6 +1,7 @@
 // Decodes a user list, detects its format, and parses it.
 
 import { FarmError } from '../../../base/errors.ts';
+import { refuseLongLines, refuseMany } from '../../../base/files/read-input.ts';
 import { listText } from '../../../nodes/import/list-text.ts';
 import type { Decoding } from '../../../nodes/import/unknown-encoding.ts';
 import type { Person } from '../../../users/person.ts';
@@ -21,14 +22,29 @@ export interface ListOptions extends ClassListOptions, Omit<Decoding, 'censor'> 
   readonly shadow?: ListFile | undefined;
 }
 
-/** Throws `import.empty`, `import.encoding`, `import.invalid`, or `usage` for an option of another format. */
+/**
+ * The most lines of a list. That is ten times the users of the largest farm that was measured, and for LDIF, 100 lines
+ * for each of its 10,000.
+ */
+const maxLines = { csv: 100_000, passwd: 100_000, ldif: 1_000_000 } as const satisfies Record<UserListFormat, number>;
+/** The most cells of a table: 200 columns for each of 10,000 pupils. Every possible separator counts. */
+const maxCells = 2_000_000;
+/** The longest line, which can hold a photo in LDIF. */
+const maxLineLength = 1_000_000;
+
+/** Throws `file.too-large`, `import.empty`, `import.encoding`, `import.invalid`, or `usage` for an option of another format. */
 export function readUserList({ bytes, source }: ListFile, options: ListOptions): UserList {
+  const undecoded = bytes.toString('latin1');
+  refuseMany(undecoded, source, /\r\0?\n|[\r\n]/g, maxLines.ldif, 'lines');
+  refuseLongLines(undecoded, source, maxLineLength);
   const text = listText(bytes, source, {
     ...options,
     censor: (line, top) =>
       censorLine(line, top, options.format ?? formatOf([...top, line].join('\n')), options.columns ?? new Map()),
   });
   const { format = formatOf(text), shadow, columns, className } = options;
+  refuseMany(text, source, /\n/g, maxLines[format], 'lines');
+  if (format === 'csv') refuseMany(text, source, /[,;\t|]/g, maxCells, 'cells');
   const requireFormat = (wanted: UserListFormat, option: string, value: unknown): void => {
     if (value === undefined || format === wanted) return;
     const message = `${option} belongs to a ${wanted} file, and ${source} is read as ${format}`;

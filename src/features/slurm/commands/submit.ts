@@ -36,7 +36,7 @@ function jobSubmit(): Command {
 
 function read(file: string): string {
   try {
-    return readInput(file).toString();
+    return readInput(file, 'settings').toString();
   } catch (error) {
     throw new FarmError(
       'jsdl.unreadable',

@@ -1,10 +1,12 @@
 // Checks for `farm doctor` that the server of a sealed farm has SSSD, that it runs, and that it can reach the directory.
+
 import { once } from 'node:events';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { connect as connectTls } from 'node:tls';
 import { errorMessage, FarmError, unlessError } from '../../../base/errors.ts';
+import { readInput } from '../../../base/files/read-input.ts';
 import { installCommand } from '../../../base/installed/packages.ts';
 import type { Farm } from '../../../config/farm.ts';
 import type { Finding } from '../../../doctor/finding.ts';
@@ -22,9 +24,9 @@ const bad = (message: string, hint: string): Finding => ({ check, state: 'bad', 
 export async function serverFindings(farm: Farm, status: Pick<FarmStatus, 'serving'>): Promise<readonly Finding[]> {
   const directory = sssdDirectory(farm.directory);
   // A user who may not read the file cannot check it.
-  const text = unlessError(['EACCES'], () => readFileSync(join(directory, 'sssd.conf'), 'utf8')) ?? '';
+  const text = unlessError(['EACCES'], () => readInput(join(directory, 'sssd.conf'), 'settings').toString()) ?? '';
   const valuesOf = (key: string) =>
-    [...text.matchAll(new RegExp(`^\\s*${key}\\s*=\\s*(.*\\S)`, 'gm'))].map(([, value = '']) => value);
+    [...text.matchAll(new RegExp(`^[ \\t]*${key}[ \\t]*=[ \\t]*(\\S(?:.*\\S)?)`, 'gm'))].map(([, value = '']) => value);
   const missing = [...new Set(valuesOf('id_provider'))]
     .filter((name) => !libraryDirectories.some((path) => existsSync(`${path}/sssd/libsss_${name}.so`)))
     .map((name) => `sssd-${name}`);
@@ -69,7 +71,7 @@ async function addressFindings(address: string, authorities: readonly string[]):
   if (url === null || !/^ldaps?:$/.test(url.protocol)) return [];
   const isSecure = url.protocol === 'ldaps:';
   const to = { host: url.hostname.replace(/^\[|\]$/g, ''), port: Number(url.port || (isSecure ? 636 : 389)) };
-  const ca = isSecure ? authorities.map((path) => readFileSync(path)) : [];
+  const ca = isSecure ? authorities.map((path) => readInput(path, 'settings')) : [];
   const socket = ca.length > 0 ? connectTls({ ...to, ca }) : connect(to);
   try {
     await once(socket, ca.length > 0 ? 'secureConnect' : 'connect', { signal: AbortSignal.timeout(timeoutMs) });
