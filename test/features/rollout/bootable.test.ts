@@ -11,7 +11,7 @@ it.each([
   { sealed: false, opensTunnel: false, root: 'nfs', refusal: undefined },
   { sealed: true, opensTunnel: true, root: 'nfs', refusal: undefined },
   { sealed: true, opensTunnel: false, root: 'nfs', refusal: 'cannot open the tunnel' },
-  { sealed: false, opensTunnel: true, root: 'ram', refusal: 'it has no squashfs, and profile default has' },
+  { sealed: false, opensTunnel: true, root: 'ram', refusal: 'it has no squashfs, which profile default needs' },
 ])('a version without a squashfs: %j', async ({ sealed, opensTunnel, root, refusal }) => {
   const directory = temporaryDirectory();
   const lines = [
