@@ -65,7 +65,7 @@ export function captureBlocks(): Promise<Capture> {
     const uptime = async (): Promise<number> => Number.parseFloat(await onConsole(lab, 'n1', 'cat /proc/uptime'));
     const phaseEnds = await playLesson(lab, directory, uptime);
     const stop = `mountpoint -q ${tracing} || mount -t tracefs tracefs ${tracing}; echo 0 >${tracing}/tracing_on`;
-    const packed = await onConsole(lab, 'n1', `${stop}; gzip <${tracing}/trace | base64`, stepSeconds);
+    const packed = await onConsole(lab, 'n1', `${stop}; cat ${tracing}/trace | gzip | base64`, stepSeconds);
     const file = join(directory, 'blocks.trace');
     writeFileSync(file, gunzipSync(Buffer.from(packed, 'base64')));
     return { file, phaseEnds };
