@@ -38,6 +38,7 @@ export const longSmokes = [
   'nfs/dhcp.mjs',
   'nfs/memory.mjs',
   'home/run.mjs',
+  'lesson/run.mjs',
   'home/run.mjs --flush 1,10 --async',
   'deputy/run.mjs --protection --megabytes 32',
   'agent/run.mjs',

@@ -1,9 +1,9 @@
 // npm run bench:lesson: a room of simulated PCs replays what a real PC reads from power-on, through a login, until
-// Firefox and Writer have their windows. Every port has 1 Gbit/s. Needs root, and the files that --record makes.
+// Firefox and Writer have their windows. Every port has 1 Gbit/s. Needs root.
 //
 // The sides:
 // - peer: dnsmasq, nginx, and a squashfs on nfs-ganesha, which each PC reads as LTSP's loop device does
-// - nfs: farm with `root: nfs`, and the boot pack if the server advises it
+// - nfs: farm with `root: nfs`, and the boot pack if the server advises it; record it first
 // - stream: farm with `root: stream`; each PC runs the real farm-pack, and compares every byte that it reads
 //
 // A PC needs no time to compute. With Firefox it makes the calls of bench/home/firefox-classroom.txt to its home. When
@@ -29,7 +29,7 @@ import { readLesson, unrecorded } from './recording.mjs';
 const { values } = readOptions(import.meta.url, {
   pcs: { type: 'string', default: isSmoke ? '3' : '30', check: between(1, 1000) },
   apart: { type: 'string', default: '0', check: between(0, 600) },
-  sides: { type: 'string', default: 'peer,nfs,stream', check: listOf(oneOf('peer', 'nfs', 'stream')) },
+  sides: { type: 'string', default: 'peer,stream', check: listOf(oneOf('peer', 'nfs', 'stream')) },
   rounds: { type: 'string', default: isSmoke ? '1' : '3', check: between(1, 20) },
   scale: { type: 'string', default: isSmoke ? '20' : '10', check: between(1, 100) },
   timeout: { type: 'string', default: isSmoke ? '150' : '3600', check: between(1, 86_400) },
