@@ -115,7 +115,7 @@ export class PamFarm {
   updateFiles(): void {
     const archives = this.archives();
     for (const node of pamNodes)
-      execFileSync('nsenter', [...this.enter(node), 'tar', '-xpf', '-', '-C', '/'], { input: archives(node), env });
+      execFileSync('nsenter', [...this.enter(node), 'tar', '-xzpf', '-', '-C', '/'], { input: archives(node), env });
   }
 
   private archives(): (name: PamNode) => Buffer {
