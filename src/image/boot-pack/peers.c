@@ -71,7 +71,7 @@ static in_addr_t own_address;
 static int64_t listed_us;
 // About a third of the replies are quicker than this.
 static int64_t typical_us = 2 * MS;
-// One race at a time, so that a room cannot flood a server that is slow already.
+// The race with the server. There is only one at a time, so that a room cannot flood a server that is slow already.
 static struct race {
   struct peer *peer;
   uint32_t piece;

@@ -14,7 +14,7 @@
 // farm's server allows 32 (src/boot/http/server.ts), and 16 pieces in each (src/server/piece-files.ts).
 #define MAX_REQUESTS 12
 #define MAX_PIECES_PER_REQUEST 4
-// These are below the port of the peers (peers.h).
+// The source ports are below the port of the peers (peers.h).
 #define FIRST_SOURCE_PORT 600
 #define LAST_SOURCE_PORT 613
 // A server that has lost its power sends no reset.

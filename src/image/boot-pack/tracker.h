@@ -8,7 +8,7 @@
 struct group {
   in_addr_t own_address;
   int count;
-  // This many of the first addresses joined before this node.
+  // The number of nodes that joined before this one. Their addresses come first.
   int earlier;
   in_addr_t addresses[MAX_PEERS];
 };

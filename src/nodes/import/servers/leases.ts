@@ -5,7 +5,7 @@ import { type IsFarmAddress, importedAddress, importedMac, type MachineList } fr
 
 export interface Lease {
   readonly place: string;
-  /** Of a machine's leases, the one with the highest rank counts. Most servers have a time for it. */
+  /** The rank among a machine's leases, of which the highest counts. Most servers have a time for it. */
   readonly rank: number;
   /** Undefined for other hardware than Ethernet, such as InfiniBand. */
   readonly mac: string | undefined;
@@ -57,7 +57,7 @@ export function addLeases(list: MachineList, leases: readonly Lease[], isFarmAdd
     return Number(address !== undefined && isFarmAddress(address));
   };
   for (const ofMachine of Map.groupBy(leases, machineOf).values()) {
-    // Of equal ones, the last counts.
+    // The last lease counts if ranks are equal.
     const bestFirst = ofMachine.toReversed().sort((a, b) => fits(b) - fits(a) || b.rank - a.rank);
     const [best, ...others] = bestFirst;
     if (best === undefined) continue;
