@@ -17,7 +17,7 @@ import { type ImportFormat, importFormats } from '../../nodes/import/format-name
 import { withoutGateways } from '../../nodes/import/gateways.ts';
 import type { Imported } from '../../nodes/import/imported.ts';
 import { includesOf, noIncludes } from '../../nodes/import/includes.ts';
-import { listText, printable } from '../../nodes/import/list-text.ts';
+import { nodeListText, printable } from '../../nodes/import/list-text.ts';
 import { dryRunOption } from '../dry-run.ts';
 import { commandWithEncoding, encodingOption } from '../encoding-option.ts';
 import { warnOfMovedNodes } from '../id-warnings.ts';
@@ -79,7 +79,7 @@ export function nodeImport(): Command {
         const { formatOf, importNodes } = await import('../../nodes/import/formats.ts');
         const source = file === '-' ? 'standard input' : basename(file);
         const decoding = { encoding, commandWith: commandWithEncoding };
-        const text = listText(readFileArgument(file), source, decoding);
+        const text = nodeListText(readFileArgument(file), source, decoding);
         const read = format ?? formatOf(text);
         const directory = farmDirectory(command);
         let loaded: Farm | undefined;

@@ -6,7 +6,7 @@ import { errorMessage, systemCode } from '../../base/errors.ts';
 import { withPlainSpaces } from '../../base/files/plain-spacing.ts';
 import { readInput } from '../../base/files/read-input.ts';
 import { invalid, type MachineList } from './imported.ts';
-import { listText } from './list-text.ts';
+import { nodeListText } from './list-text.ts';
 import type { Decoding } from './unknown-encoding.ts';
 
 /** A statement that includes other files. */
@@ -57,7 +57,7 @@ export function includesOf(file: string, decoding: Decoding): ReadIncluded {
       if (once && seen.has(real)) return;
       if (open.has(real)) throw invalid(place, `${name} includes itself`);
       if (++count > maxFiles) throw invalid(place, `more than ${maxFiles} files are included`);
-      const text = withPlainSpaces(listText(readInput(name, 'data'), name, decoding));
+      const text = withPlainSpaces(nodeListText(readInput(name, 'data'), name, decoding));
       open.add(real);
       seen.add(real);
       read(text, name);

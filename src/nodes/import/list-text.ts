@@ -2,6 +2,7 @@
 
 import { decode, encodingNamed, unicodeText } from '../../base/files/encodings.ts';
 import { withPlainLineEnds } from '../../base/files/plain-spacing.ts';
+import { refuseLongLines, refuseMany } from '../../base/files/read-input.ts';
 import { invalid } from './imported.ts';
 import { type Decoding, unknownEncodingError } from './unknown-encoding.ts';
 
@@ -20,6 +21,19 @@ export function listText(bytes: Buffer, source: string, decoding: Decoding = {})
   if (whole === undefined) throw unknownEncodingError(bytes, source, decoding);
   const text = whole.endsWith('\x1a') ? whole.slice(0, -1) : whole; // DOS ends a text with Ctrl-Z
   return printable(withoutColours(withPlainLineEnds(text)));
+}
+
+/** The most lines in a list of nodes. ISC's server writes about ten for each lease. */
+const maxLines = 1_000_000;
+/** The longest line. A whole export in JSON may be one. */
+const maxLineLength = 16_000_000;
+
+/** Like `listText`, for a list of nodes. Also throws `file.too-large`. */
+export function nodeListText(bytes: Buffer, source: string, decoding: Decoding = {}): string {
+  const undecoded = bytes.toString('latin1');
+  refuseMany(undecoded, source, /\r\0?\n|[\r\n]/g, maxLines, 'lines');
+  refuseLongLines(undecoded, source, maxLineLength);
+  return listText(bytes, source, decoding);
 }
 
 /** PowerShell 7 and grep leave their colour codes in redirected output. */

@@ -107,7 +107,9 @@ it.each([
 });
 
 it.each([keaHeading, 'lease 10.0.0.1 {\n', '/ip dhcp-server lease\n'])('refuses 17 MB after %j', async (start) => {
-  await expect(lab.take(start + 'x'.repeat(17 * 2 ** 20))).rejects.toThrow('list is larger than 16 MB');
+  await expect(lab.take(start + `${'x'.repeat(1023)}\n`.repeat(17 * 1024))).rejects.toThrow(
+    'list is larger than 16 MB',
+  );
 });
 
 it("recognizes Kea's leases after a spreadsheet has rearranged them", async () => {

@@ -5,7 +5,7 @@ import { refusalLines } from '../../../src/config/edit/refusal.ts';
 import type { ImportFormat } from '../../../src/nodes/import/format-names.ts';
 import { formatOf, importNodes } from '../../../src/nodes/import/formats.ts';
 import type { Imported } from '../../../src/nodes/import/imported.ts';
-import { listText } from '../../../src/nodes/import/list-text.ts';
+import { listText, nodeListText } from '../../../src/nodes/import/list-text.ts';
 
 const read = (text: string): Imported => importNodes(text, 'list', formatOf(text));
 const brief = ({ nodes }: Imported): readonly unknown[] =>
@@ -373,4 +373,9 @@ describe('a short list', () => {
     );
     expect(importErrors('[1]')).toMatch(/^list: expected names with values/);
   });
+});
+
+it('refuses a list of nodes with more than a million lines', () => {
+  expect(nodeListText(Buffer.alloc(1_000_000, '\n'), 'list')).toHaveLength(1_000_000);
+  expect(() => nodeListText(Buffer.alloc(1_000_001, '\n'), 'list')).toThrow('list has more than 1000000 lines');
 });
