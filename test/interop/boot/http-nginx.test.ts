@@ -213,4 +213,15 @@ describe.skipIf(isMissing)('nginx in front of farm', () => {
     expect(curl(7, '-o', join(place, 'got'), '-w', '%{http_code}', `http://10.99.0.1/${version}/kernel`)).toBe('200');
     expect(curl(7, '-o', '/dev/null', '-w', '%{http_code}', 'http://10.99.0.1/status')).toBe('502');
   });
+
+  test("root's ports are served while a node's users have all the connections that they may", async () => {
+    const request = 'POST /up HTTP/1.1\\r\\nHost: farm\\r\\nContent-Length: 9\\r\\n\\r\\n';
+    const hold =
+      /* bash */ 'for _ in {1..80}; do exec {fd}<>/dev/tcp/10.99.0.1/80; printf %b "$0" >&"$fd"; done; read -r';
+    children.push(spawn('ip', ['netns', 'exec', nodeSide, 'bash', '-c', hold, request], { stdio: 'pipe' }));
+    const status = (...args: string[]): string =>
+      curl(7, '-o', '/dev/null', '-w', '%{http_code}', ...args, `http://10.99.0.1/${version}/kernel`);
+    await expect.poll(() => status('-r', '0-9'), { timeout: 20_000 }).toBe('503');
+    expect(status('-r', '0-9', '--local-port', '600-613')).toBe('206');
+  });
 });
