@@ -8,11 +8,12 @@ import { ipv4 } from '../../src/base/addresses.ts';
 import { silentLog } from '../../src/base/log.ts';
 import type { HttpRequest } from '../../src/boot/http/server.ts';
 import { kernelArguments } from '../../src/boot/plan.ts';
+import { fetchImageUses } from '../../src/cli/images/known-uses.ts';
 import { streamingFindings } from '../../src/doctor/images/streaming.ts';
 import { Images } from '../../src/image-store/images.ts';
 import { imageUses, usesOf } from '../../src/nodes/images/image-uses.ts';
 import { BootTracker } from '../../src/nodes/machines/boot-tracker.ts';
-import { readStreamedRoots } from '../../src/nodes/machines/streamed-roots.ts';
+import { readStreamedRoots, StreamedRoots } from '../../src/nodes/machines/streamed-roots.ts';
 import { bootPlan } from '../../src/nodes/planning.ts';
 import { LiveFarm } from '../../src/overlays/live.ts';
 import { nodeFile } from '../../src/server/node-files.ts';
@@ -110,4 +111,12 @@ test("a version is in use from the boot that streams it until the node's next bo
   expect([runningWhile('up'), runningWhile('silent'), runningWhile('off')]).toEqual([['n1'], ['n1'], []]);
   await serve((tracker) => tracker.registeredKey(n1, 'next key'));
   expect(readStreamedRoots(directory).get(address)?.version).toBeUndefined();
+});
+
+test("a version stays in reserve for a PC whose address is no longer a node's", async () => {
+  const { directory, version } = await streamingFarm();
+  const roots = new StreamedRoots(directory, silentLog);
+  roots.note(ipv4('10.11.0.99'), version);
+  await roots.close();
+  expect(usesOf(await fetchImageUses(directory, []), version).spare).toEqual([expect.stringContaining('10.11.0.99')]);
 });

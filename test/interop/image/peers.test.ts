@@ -143,6 +143,22 @@ test.each([
   await peer.end();
 });
 
+test('a piece that is damaged on the server does not keep a node waiting for a peer that hangs', async () => {
+  const { url, file, bytes, stream } = await newPack();
+  const peer = new ServiceProcess(pc(1), wrongPeer, ['silent', url, file]);
+  await peer.heard('announced');
+  writeFileSync(file, Buffer.from(bytes).fill(0, 2_000_000, 2_000_010));
+  const reader = stream(2);
+  for (const offset of [0, 500_000]) await reader.read(offset, 512);
+  const damaged = reader.read(2_000_000, 512);
+  await vi.waitFor(() => expect(reader.said).toContain('it sent wrong bytes; reads wait'), 30_000);
+  expect(await reader.read(2_900_000, 512)).toEqual(bytes.subarray(2_900_000, 2_900_512));
+  writeFileSync(file, bytes);
+  expect(await damaged).toEqual(bytes.subarray(2_000_000, 2_000_512));
+  await reader.end();
+  await peer.end();
+});
+
 /** Limits what a NIC sends to 10 Mbit/s, until the test ends. */
 function slowDown(space: string, nic: string): void {
   const tc = (words: string): void => void execFileSync('tc', ['-n', space, 'qdisc', ...words.split(' ')]);
