@@ -1,13 +1,12 @@
 // Builds the room, replays the lesson from each side, and prints the comparison.
-import { appendFileSync, mkdirSync, rmSync } from 'node:fs';
+import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage } from '../../src/base/errors.ts';
 import { commandPath } from '../../src/cli/package.ts';
-import { DhcpClients, dhcpClientPort } from '../storm/dhcp.ts';
 import { isIsolated, runIsolated } from '../storm/isolate.ts';
 import { loadSetns } from '../storm/namespace.ts';
 import { Network } from '../storm/network.ts';
-import type { Room } from '../storm/pc.ts';
+import { openRoom } from '../storm/pc.ts';
 import { makeLessonImage } from './image.ts';
 import type { Lesson } from './lesson.ts';
 import { summary, table } from './report.ts';
@@ -53,13 +52,7 @@ async function compare(options: Options, lesson: Lesson, work: string, logDirect
   const image = await makeLessonImage(images, lesson.image, scaled, scale);
   const network = new Network(loadSetns(work), pcs, portBitsPerSecond / scale);
   await network.build();
-  const room: Room = {
-    network,
-    dhcp: new DhcpClients(await network.listenToBroadcasts(dhcpClientPort)),
-    pack: image.pack,
-    directory: work,
-    log: (line) => appendFileSync(join(logDirectory, 'pcs.log'), `${new Date().toISOString()} ${line}\n`),
-  };
+  const room = await openRoom(network, image.pack, work, logDirectory);
   const results: { readonly name: string; readonly side: LessonSide; readonly rounds: Round[] }[] = [];
   for (const name of options.sides) {
     const side = await sideMakers[name]({ work, logDirectory, images, image, network, scale });

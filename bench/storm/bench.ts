@@ -1,17 +1,16 @@
 // Builds the room, boots it from each side, and prints the comparison.
-import { appendFileSync, mkdirSync, rmSync } from 'node:fs';
+import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage } from '../../src/base/errors.ts';
 import { commandPath } from '../../src/cli/package.ts';
 import { imagesDirectory } from '../../src/config/directory.ts';
 import { type Call, scaleCalls, withKernel, withPack } from './calls.ts';
-import { DhcpClients, dhcpClientPort } from './dhcp.ts';
 import { farmSide, makeFarm } from './farm-side.ts';
 import { scaledImage } from './image.ts';
 import { isIsolated, runIsolated } from './isolate.ts';
 import { loadSetns } from './namespace.ts';
 import { type Host, Network } from './network.ts';
-import type { Room } from './pc.ts';
+import { openRoom } from './pc.ts';
 import { peerSide } from './peer-side.ts';
 import { problems, type SideResult, table } from './report.ts';
 import type { Side } from './side.ts';
@@ -65,13 +64,7 @@ async function compare(options: Options, recording: readonly Call[], work: strin
     plain: scaleCalls(recorded, scale),
     withPack: scaleCalls(withPack(recorded, image.pack?.paths ?? []), scale),
   };
-  const room: Room = {
-    network,
-    dhcp: new DhcpClients(await network.listenToBroadcasts(dhcpClientPort)),
-    pack: image.pack,
-    directory: work,
-    log: (line) => appendFileSync(join(logDirectory, 'pcs.log'), `${new Date().toISOString()} ${line}\n`),
-  };
+  const room = await openRoom(network, image.pack, work, logDirectory);
 
   const hosts = network.pcs.slice(0, pcs);
   const slow = options.slow === true ? network.pcs.at(-1) : undefined;

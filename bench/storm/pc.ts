@@ -1,10 +1,10 @@
 // The network traffic of one PC from power-on to `up`. The PC needs no time to compute.
-import { writeFileSync } from 'node:fs';
+import { appendFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { errorMessage } from '../../src/base/errors.ts';
 import type { RootCalls } from './calls.ts';
-import type { DhcpClients } from './dhcp.ts';
+import { DhcpClients, dhcpClientPort } from './dhcp.ts';
 import { withHttp } from './http.ts';
 import { nicModule, type Pack } from './image.ts';
 import { farmUrl, type Menu, packUrl, parseMenu } from './menu.ts';
@@ -22,6 +22,22 @@ export interface Room {
   /** For the PCs' files and log. */
   readonly directory: string;
   readonly log: (line: string) => void;
+}
+
+/** The PCs' messages go to pcs.log in `logDirectory`. */
+export async function openRoom(
+  network: Network,
+  pack: Pack | undefined,
+  directory: string,
+  logDirectory: string,
+): Promise<Room> {
+  return {
+    network,
+    dhcp: new DhcpClients(await network.listenToBroadcasts(dhcpClientPort)),
+    pack,
+    directory,
+    log: (line) => appendFileSync(join(logDirectory, 'pcs.log'), `${new Date().toISOString()} ${line}\n`),
+  };
 }
 
 export const stages = ['loader', 'initramfs', 'pack', 'up'] as const;
