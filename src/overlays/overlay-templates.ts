@@ -81,7 +81,7 @@ function withFirstAccounts(context: RenderContext): RenderContext {
 
 /** Returns the nodes matching a template's tags. A more specific version may still win. */
 export function audience(source: OverlaySource, farm: Farm, context: RenderContext): Audience {
-  // One file without a tag decides, so the template need not be rendered for thousands of accounts.
+  // The first accounts show whether the template makes an untagged file, so it is not rendered for thousands.
   if (!source.path.includes('$$') && renderOverlay([source], withFirstAccounts(context)).length > 0)
     return { kind: 'all' };
   const tagsOf = renderOverlay([source], context).map(({ path }) =>

@@ -9,7 +9,7 @@ import { fetchStatus } from '../farm-status.ts';
 /** The time after its boot for which a PC may still run, although its node has been removed or given another address. */
 const strayMs = 14 * 24 * 3_600_000;
 
-/** Combines the versions that private trees and streamed roots record and features hold with the current or last known node status. */
+/** Combines the recorded and the held versions with the current or last known node status. */
 export async function fetchImageUses(directory: string, features: readonly Feature[]): Promise<ImageUses> {
   const { nodes } = await fetchStatus(directory);
   const readers = await loadParts(features.map((feature) => feature.heldVersions));

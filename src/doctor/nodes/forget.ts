@@ -14,7 +14,7 @@ export function forgetFindings({ nodes, users }: Farm): readonly Finding[] {
   };
   return [
     ...finding(
-      ({ profile: { root, forget } }) => root !== 'nfs' && (forget?.except.length ?? 0) > 0,
+      ({ profile: { root, forget } }) => root === 'ram' && (forget?.except.length ?? 0) > 0,
       'a root in RAM keeps nothing, not even the paths in forget.except',
       'set `root: nfs`, or put those paths into `shared`',
     ),

@@ -99,7 +99,7 @@ function* occurrences(components: readonly ICAL.Component[], end: string): Gener
   );
   for (const component of components) {
     const isChange = component.hasProperty('recurrence-id');
-    // By itself, the library would also apply the changes of other events.
+    // The exceptions are listed, or the library would also apply the changes of other events.
     const item = new ICAL.Event(component, {
       exceptions: isChange ? [] : (changes.get(component.getFirstPropertyValue('uid')) ?? []),
     });

@@ -38,7 +38,7 @@ const compressionArgs = [
 ] as const;
 const blockArgs = ['-b', '262144'];
 
-/** By default, mksquashfs fills a quarter of the memory with input, at the cost of a running server's cache. */
+/** The limit of mksquashfs's buffers. Its default, a quarter of the memory, evicts a running server's cache. */
 const memoryArgs = ['-mem', '256M'];
 
 /** Earlier versions of mksquashfs pack only directories. */
