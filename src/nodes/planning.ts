@@ -14,6 +14,8 @@ import type { ImageParts } from '../image-store/image-parts.ts';
 import type { Images, PackedRoot } from '../image-store/images.ts';
 import type { DhcpCallbacks } from '../protocols/dhcp/callbacks.ts';
 import type { BootClient } from '../protocols/dhcp/pxe.ts';
+import type { OverlayFile } from '../vfs/graft.ts';
+import { streamObstacle } from './stream-obstacles.ts';
 
 /** The sources of a boot plan besides farm.yaml. */
 export interface BootSources {
@@ -32,6 +34,8 @@ export interface BootSources {
   readonly nicInUse?: NicInUse;
   /** Returns the file that holds the image's whole root; undefined if the image has none. */
   readonly packedRoot?: (image: BootPlan['image']) => PackedRoot | undefined;
+  /** The rendered overlays, which a streamed root must hold in memory. */
+  readonly overlay?: readonly OverlayFile[];
   /** Returns the kernel arguments that the image needs. */
   readonly imageArgs?: (image: BootPlan['image'], root: RootKind) => readonly string[];
   readonly parts?: Pick<ImageParts, 'hasPieces' | 'partialName' | 'commonName'>;
@@ -108,10 +112,11 @@ function noPlanReason({ profile: { name, image, root } }: Node): string {
 
 function rootOf(
   farm: Farm,
-  { profile: { root: kind }, network }: Node,
+  { profile, network }: Node,
   image: BootPlan['image'],
-  { packedRoot, parts }: BootSources,
+  { packedRoot, parts, overlay = [] }: BootSources,
 ): BootPlan['root'] | undefined {
+  const kind = profile.root === 'stream' && streamObstacle(farm, profile, overlay) !== undefined ? 'nfs' : profile.root;
   const hasPieces = (file: string): boolean => parts?.hasPieces(`${image.name}/${image.version}`, file) === true;
   const packed = kind === 'nfs' ? undefined : packedRoot?.(image);
   if (kind === 'stream' && packed?.isPublic && packed.piecesSha256 !== undefined)

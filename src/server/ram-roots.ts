@@ -142,7 +142,7 @@ function describeNotes({ kept, replaced, large = [], failure }: OverlayRequest['
   if (isOversized)
     notes.push({
       message:
-        'the overlays are too large for a root in RAM, which follows only accounts and keys, and cannot boot again',
+        'the overlays are too large for a root in RAM, which follows only accounts and keys, and with root: ram cannot boot again',
       hint: () => "add large files to the image's recipe instead, or boot these nodes with root: nfs",
     });
   if (failure?.startsWith('/') === true)

@@ -121,6 +121,7 @@ export class ServerState {
       nicInUse: (one) => bootTracker.nicInUse(one),
       imageArgs: ({ name, version }, root) => images.kernelArgs(`${name}/${version}`, root),
       packedRoot: ({ name, version }) => images.packedRoot(`${name}/${version}`),
+      overlay,
       parts: this.imageParts,
       moduleArgs: (one, version) => this.moduleOptions.of(farm, overlay, one, version).kernelArgs,
       isFirstBoot: ({ name }) => bootTracker.modules.isFirstBoot(name),

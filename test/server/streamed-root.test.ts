@@ -25,13 +25,14 @@ import { makeSmallFarm } from '../support/small-farm.ts';
 const address = ipv4('10.11.0.11');
 const bootFiles = { 'root.squashfs': '0123456789', 'root.squashfs.pieces': 'the list' };
 
-async function streamingFarm({ image = {} as Partial<MadeImage>, profile = '', node = '' } = {}) {
+async function streamingFarm({ image = {} as Partial<MadeImage>, profile = '', node = '', users = '{}' } = {}) {
   const directory = mkdtempSync(join(tmpdir(), 'farm-streamed-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   makeSmallFarm(directory, [
     'name: lab',
     'networks: { main: { interface: eth1, address: 10.11.0.1/24 } }',
     `profiles: { default: { image: a, root: stream${profile} } }`,
+    `users: ${users}`,
     `nodes: { n1: { id: 1, mac: "52:54:00:00:00:01", ip: ${address}${node} } }`,
   ]);
   const made = { name: 'a', files: { 'etc/issue': 'a' }, bootFiles, initramfs: { streamsRoot: true }, ...image };
@@ -51,7 +52,7 @@ test('the kernel gets the checksum of the piece list, and the overlay of the sam
   expect(plan && kernelArguments(plan)).toContain(
     `farm.root=stream:http://10.11.0.1/images/${version}/root.squashfs,pieces=${sha256},overlay=/boot/stream/${version}/overlay.tar`,
   );
-  expect(streamingFindings(farm)).toEqual([]);
+  expect(streamingFindings(farm, [])).toEqual([]);
 });
 
 test.each([
@@ -60,7 +61,7 @@ test.each([
 ])('an image with %j is read by NFS, and doctor says why', async (image, lack) => {
   const { plan, farm, n1 } = await streamingFarm({ image });
   expect([plan?.root.kind, n1.profile.forget]).toEqual(['nfs', { except: [] }]);
-  expect(streamingFindings(farm)).toMatchObject([{ state: 'warn', message: expect.stringContaining(lack) }]);
+  expect(streamingFindings(farm, [])).toMatchObject([{ state: 'warn', message: expect.stringContaining(lack) }]);
 });
 
 test.each([
@@ -72,6 +73,27 @@ test.each([
   ['', ', root: ram, forget: false', 'ram'],
 ])('a profile with "root: stream%s" and a node with "%s" give the root %s', async (profile, node, root) => {
   expect((await streamingFarm({ profile, node })).n1.profile.root).toBe(root);
+});
+
+test.each([
+  ['', 'nfs', ['the home /home/ann is in no shared path']],
+  [', shared: [/home]', 'stream', []],
+])('with a user and "root: stream%s", the root is %s, so that her home is kept', async (profile, kind, reasons) => {
+  const { plan, farm } = await streamingFarm({ profile, users: '{ ann: { uid: 1000 } }' });
+  expect(plan?.root.kind).toBe(kind);
+  expect(streamingFindings(farm, []).map(({ message }) => message.split(',')[0])).toEqual(reasons);
+});
+
+test.each([
+  [2 ** 26, 'stream', []],
+  [2 ** 26 + 1, 'nfs', ['the overlays have more than 64 MiB']],
+])('with overlays of %d bytes, the root is %s', async (size, kind, reasons) => {
+  const { farm, n1, images, version } = await streamingFarm();
+  const body = { kind: 'file', path: Buffer.from('film') } as const;
+  const overlay = [{ path: 'opt/film', mode: 0o644, uid: 0, gid: 0, size, body }];
+  const plan = bootPlan(farm, n1, { images, kernelArgs: [], overlay, packedRoot: () => images.packedRoot(version) });
+  expect(plan?.root.kind).toBe(kind);
+  expect(streamingFindings(farm, overlay).map(({ message }) => message.split(',')[0])).toEqual(reasons);
 });
 
 test('pieces come only from a public squashfs, and from within it', async () => {

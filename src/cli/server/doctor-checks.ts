@@ -78,7 +78,7 @@ export const coreChecks: readonly DoctorCheck<CoreContext>[] = [
   () => (hasCriuLibrary() ? [] : [missingCriuLibraryFinding]),
   ({ farm }) =>
     packProgram() === undefined ? [missingPackFinding] : imagesLacking(farm, 'usesPeers').map(noBootPackFinding),
-  ({ farm }) => streamingFindings(farm),
+  ({ farm, trial }) => streamingFindings(farm, trial.files),
   ({ facts }) => privilegeFindings(facts),
   ({ farm, facts }) => networkFindings(farm, facts),
   ({ facts }) => serviceFindings(facts),

@@ -19,7 +19,7 @@ export function forgetFindings({ nodes, users }: Farm): readonly Finding[] {
       'set `root: nfs`, or put those paths into `shared`',
     ),
     ...finding(
-      ({ profile }) => profile.root !== 'nfs' && usersWithPrivateHomes(users, profile).length > 0,
+      ({ profile }) => profile.root === 'ram' && usersWithPrivateHomes(users, profile).length > 0,
       'a root in RAM keeps nothing, not even the homes that are in no shared path',
       'set `root: nfs`, or put the homes into `shared`',
     ),

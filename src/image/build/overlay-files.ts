@@ -18,7 +18,7 @@ import { isWorldReadable } from '../root/closed-files.ts';
 export const lentOrigin = 'the Node.js that the server lends to an outdated image';
 
 /** The tar is built in memory on every boot; large files belong in the image. */
-const maxOverlayBytes = 64 << 20;
+export const maxOverlayBytes = 64 << 20;
 
 export type PathSet = ReadonlySet<string>;
 
