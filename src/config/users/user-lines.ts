@@ -34,6 +34,9 @@ const keywords: ReadonlyMap<string, boolean | null> = new Map(
   }),
 );
 
+/** The longest comment that stands for several users. It is well below the longest line that `readYaml` accepts. */
+const maxCommentLength = 100_000;
+
 /** Returns undefined if the line needs a YAML parser, if only to report a duplicate key. */
 export function splitUserLine(line: string): UserLine | undefined {
   const [, head, , inner = '', tail = ''] = entry.exec(line) ?? [];
@@ -76,7 +79,7 @@ export function takeUserLines(text: string, take: (line: PlacedUserLine) => void
     take({ name, start, end });
     // Adjacent lines become one, which is one token for the parser.
     const last = runs.at(-1);
-    if (last !== undefined && start - last.end <= '\r\n'.length) last.end = end;
+    if (last !== undefined && start - last.end <= '\r\n'.length && end - last.start <= maxCommentLength) last.end = end;
     else runs.push({ start, end });
   }
   const parts = runs.map(

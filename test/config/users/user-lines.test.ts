@@ -38,3 +38,9 @@ it.each([
 ])('%s is reported with its line', (_, users, message) => {
   expect(() => parseFarm(`${head}users:\n${users}\n`, '/farm')).toThrow(message);
 });
+
+it('10,000 users with passwords are not taken for one long line', () => {
+  const password = `$6$salt$${'x'.repeat(86)}`;
+  const users = Array.from({ length: 10_000 }, (_, at) => `  u${at}: { uid: ${2000 + at}, password: "${password}" }\n`);
+  expect(parseFarm(`${head}users:\n${users.join('')}`, '/farm').users).toHaveLength(10_000);
+});
