@@ -1,10 +1,12 @@
-// Tests the batch queue with console users, urgent jobs and sleeping nodes, using real Slurm and CRIU without an
-// emulator.
+// Tests the batch queue with console users, urgent jobs, sleeping nodes and a login node, using real Slurm, CRIU and
+// sshd without an emulator.
+import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { ownHardware } from '../../src/agent/machine/hardware.ts';
+import { shellWord } from '../../src/base/shell.ts';
 import { asUser, countedOutput, countingJob, documented } from '../support/batch-jobs.ts';
 import { bothIdle, NativeQueue, setInFarm, timeout } from '../support/native-queue.ts';
 
@@ -16,6 +18,10 @@ const hardware = { ...ownHardware(), sockets: 1, cores: 1, threads: 1 };
 let queue: NativeQueue;
 const read = (name: string): string => (existsSync(queue.home(name)) ? readFileSync(queue.home(name), 'utf8') : '');
 const poll = <Value>(ask: () => Value) => expect.poll(ask, timeout);
+const logged = (order: string): readonly string[] =>
+  [...readFileSync(queue.log, 'utf8').matchAll(new RegExp(`"order":"${order}","nodes":"(.*?)"`, 'g'))].map(
+    ([, nodes = '']) => nodes,
+  );
 
 beforeAll(async () => {
   queue = new NativeQueue('batch-long');
@@ -129,11 +135,6 @@ describe('fifteen jobs, while users log in at the nodes in turn', () => {
 });
 
 describe('with `sleep_after`', () => {
-  const logged = (order: string): readonly string[] =>
-    [...readFileSync(queue.log, 'utf8').matchAll(new RegExp(`"order":"${order}","nodes":"(.*?)"`, 'g'))].map(
-      ([, nodes = '']) => nodes,
-    );
-
   it('an idle node is shut down, but not one with a user', async () => {
     await poll(() => queue.states()).toBe(bothIdle);
     queue.told.n1 = { hardware, people: [21_001] };
@@ -162,5 +163,89 @@ describe('with `sleep_after`', () => {
     queue.told.n2 = { hardware, people: [21_001] };
     queue.boot('n2');
     await poll(() => queue.states()).toMatch(/^n2 (idle|allocated) none$/m);
+  });
+});
+
+describe('with the login node n1, and `ssh_needs_job`', () => {
+  const eightCores = { ...hardware, cores: 8 };
+  /** slurmd must believe in the cores that this host lacks. The fence around a device needs no cgroup controller. */
+  const ownLines =
+    'SlurmdParameters=config_overrides\nTaskPlugin=task/cgroup\nPartitionName=mine Nodes=ALL MaxTime=1:00:00\n';
+
+  /** Runs a line on a node by ssh from the server. The output ends with the exit status. */
+  function ssh(user: string, node: 1 | 2, line: string): Promise<string> {
+    const options = '-F none -i key -o BatchMode=yes -o UserKnownHostsFile=.nodes/n1/etc/ssh/ssh_known_hosts';
+    return queue.root(`ssh ${options} ${user}@10.11.0.1${node} ${shellWord(line)} 2>&1; echo "[$?]"`);
+  }
+
+  beforeAll(async () => {
+    const key = join(queue.directory, 'key');
+    execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', key]);
+    const keys = [readFileSync(`${key}.pub`, 'utf8').trim()];
+    setInFarm(queue.directory, ['ssh_keys'], keys);
+    setInFarm(queue.directory, ['users', 'ann', 'ssh_keys'], keys);
+    setInFarm(queue.directory, ['batch'], { queue: 'slurm', ssh_needs_job: true });
+    setInFarm(queue.directory, ['profiles', 'login'], { inherit: 'default', login_node: true });
+    setInFarm(queue.directory, ['nodes', 'n1', 'profile'], 'login');
+    queue.addToSlurmConf(ownLines);
+    queue.writeConf('gres.conf', 'NodeName=n2 Name=gpu File=/dev/full\n');
+    for (const node of ['n1', 'n2'] as const) await queue.shutDown(node);
+    queue.told.n1 = { hardware };
+    queue.told.n2 = { hardware: eightCores };
+    for (const node of ['n1', 'n2'] as const) queue.boot(node);
+    await vi.waitFor(async () => {
+      const shown = await ssh('ann', 1, "sinfo -h -N -o '%N %P %c %G %T'");
+      expect(shown).toBe('n2 all* 8 gpu:1 idle\nn2 mine 8 gpu:1 idle\n[0]');
+    }, timeout);
+    await queue.root('scancel --user ann');
+  });
+
+  it('eight one-core jobs from the login node run at once on the other, in a partition of the user', async () => {
+    const job = 'hostname; until [ -e eight-seen ]; do sleep 1; done';
+    expect(await ssh('ann', 1, `sbatch -Q -p mine --array=1-9 --output=eight-%a --wrap '${job}'`)).toBe('[0]');
+    const states = () => queue.root("squeue -h -r -o '%T %N' | sort | uniq -c | xargs");
+    await poll(() => [1, 2, 3, 4, 5, 6, 7, 8].map((task) => read(`eight-${task}`)).join('')).toBe('n2\n'.repeat(8));
+    expect(await states()).toBe('1 PENDING 8 RUNNING n2');
+    writeFileSync(queue.home('eight-seen'), '');
+    await poll(states).toBe('');
+    expect(await ssh('ann', 1, 'sbatch -w n1 --wrap true')).toMatch(/Requested node.*\[1\]$/s);
+    expect(await queue.doctor()).not.toContain('warn');
+  });
+
+  it('a job can open a GPU only if it has asked for it', async () => {
+    expect(await ssh('ann', 1, 'srun -Q head -c0 /dev/full')).toContain('Operation not permitted');
+    expect(await ssh('ann', 1, 'srun -Q --gres=gpu:1 head -c0 /dev/full')).toBe('[0]');
+  });
+
+  it('a user gets to a node by ssh only while she has a job there, and her session ends with it', async () => {
+    const refused = /you have no active jobs on this node.*\[255\]$/s;
+    await poll(() => ssh('ann', 2, 'hostname')).toMatch(refused);
+    expect(await ssh('root', 2, 'hostname; echo "class $XDG_SESSION_CLASS"')).toBe('n2\nclass \n[0]');
+
+    const ofRoot = await queue.root("sbatch --parsable -D /tmp --wrap 'sleep 600'");
+    await poll(() => queue.root(`squeue -h -j ${ofRoot} -o %T`)).toBe('RUNNING');
+    expect(await ssh('ann', 2, 'hostname')).toMatch(refused);
+
+    const job = await queue.ann("sbatch --parsable --output=waiting --wrap 'echo begun; sleep 600'");
+    await poll(() => read('waiting')).toBe('begun\n');
+    expect(await ssh('ann', 2, 'echo $SLURM_JOB_ID $XDG_SESSION_CLASS')).toBe(`${job} none\n[0]`);
+    expect(await ssh('ann', 2, 'head -c0 /dev/full')).toContain('Operation not permitted');
+    const session = ssh('ann', 2, 'echo in >session; sleep 600');
+    await poll(() => read('session')).toBe('in\n');
+    await queue.root(`scancel ${job} ${ofRoot}`);
+    expect(await session).toMatch(/\[255\]$/);
+    await poll(() => ssh('ann', 2, 'hostname')).toMatch(refused);
+  });
+
+  it('the login node stays on with `sleep_after`, as do the nodes that the administrator has excepted', async () => {
+    const before = logged('off').length;
+    queue.addToSlurmConf(`${ownLines}SuspendExcNodes=n2\n`);
+    setInFarm(queue.directory, ['batch'], { queue: 'slurm', sleep_after: '5s' });
+    const excepted = () => queue.root('scontrol show config | grep SuspendExcNodes || true');
+    await poll(excepted).toMatch(/= n2,n1$/);
+    await delay(25_000);
+    expect([await excepted(), logged('off').length]).toEqual([expect.stringMatching(/= n2,n1$/), before]);
+    queue.addToSlurmConf(ownLines);
+    await poll(() => logged('off').slice(before)).toEqual(['n2']);
   });
 });

@@ -91,9 +91,33 @@ describe('the queue', () => {
     queue.addToSlurmConf(good);
     await expect.poll(() => queue.root('sinfo -h -p short -o %l'), timeout).toBe('5:00');
     queue.addToSlurmConf(`${good}MaxJobCont=5\n`);
-    await doctor().toMatch(/Slurm cannot read the new one: .*MaxJobCont$.*correct the files in \S+batch\/conf$/ms);
+    await doctor().toMatch(/configuration stays, because of batch\/conf\/slurm.conf:2: Slurm says: .*MaxJobCont$/m);
     expect(await queue.ann('srun -p short hostname')).toBe('n1');
-    queue.addToSlurmConf(good);
+    // Slurm's commands accept this line, but slurmctld exits.
+    queue.addToSlurmConf(`${good}MinJobAge=200\nSchedulerType=sched/fast\n`);
+    await doctor().toMatch(/ answers.*configuration stays, because of batch\/conf\/slurm.conf:3: .*sched\/fast/s);
+    expect(await queue.ann('srun -p short hostname')).toBe('n1');
+  });
+
+  it("combines custom lines with farm's, and names those that have no effect", async () => {
+    queue.addToSlurmConf(`PartitionName=DEFAULT MaxTime=2-0 ExclusiveUser=YES
+      PartitionName=short Nodes=n1 MaxTime=5 DefaultTime=10
+      NodeName=DEFAULT Weight=7
+      NodeName=n2 Features=quiet MemSpecLimit=100
+      SlurmctldParameters=idle_on_node_suspend
+      PowerPlugin=none
+      DefMemPerCPU=123`);
+    const shown = (what: string) => queue.root(`scontrol show ${what} || true`);
+    await expect
+      .poll(() => shown('partition all'), timeout)
+      .toMatch(/Default=YES.*ExclusiveUser=YES.*MaxTime=2-00:00:00/s);
+    await doctor().toMatch(/slurm.conf:2: slurmctld says: .*DefaultTime exceeds.*slurm.conf:6: [^;]*defunct[^;]*$/m);
+    expect(await shown('node n1')).toContain('Weight=7');
+    expect(await shown('node n2')).toMatch(/AvailableFeatures=default,\S*quiet.*MemSpecLimit=100.*Weight=7/s);
+    expect(await shown('config')).toMatch(/^SlurmctldParameters += idle_on_node_suspend,enable_configless$/m);
+    expect(await queue.ann("srun -Q sh -c 'squeue -h -j $SLURM_JOB_ID -o %m'")).toBe('123M');
+    queue.addToSlurmConf('PartitionName=short Nodes=n1');
+    await doctor().not.toContain('warn');
   });
 
   it('loses no job when the server is killed, and farm doctor reports slurmctld as stopped', async () => {

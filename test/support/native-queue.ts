@@ -91,8 +91,9 @@ const names: readonly NativeNode[] = ['n1', 'n2'];
 
 /** Run Slurm without systemd or cgroup controllers, which the host may not delegate. */
 const withoutSystemd = {
-  'cgroup.conf': 'CgroupPlugin=cgroup/v2\nIgnoreSystemd=yes\n',
-  'slurm.conf': 'TaskPlugin=task/none\nJobAcctGatherType=jobacct_gather/none\n',
+  'cgroup.conf':
+    'CgroupPlugin=cgroup/v2\nIgnoreSystemd=yes\nConstrainCores=no\nConstrainRAMSpace=no\nConstrainSwapSpace=no\n',
+  'slurm.conf': ['TaskPlugin=task/none', 'JobAcctGatherType=jobacct_gather/none'],
 };
 
 export class NativeQueue {
@@ -113,7 +114,7 @@ export class NativeQueue {
       this.prefix,
     );
     mkdirSync(join(this.directory, 'batch', 'conf'), { recursive: true });
-    writeFileSync(join(this.directory, 'batch', 'conf', 'cgroup.conf'), withoutSystemd['cgroup.conf']);
+    this.writeConf('cgroup.conf', withoutSystemd['cgroup.conf']);
     this.addToSlurmConf('');
     for (const path of [checkpointsPath, '/home'])
       mkdirSync(sharedDirectory(this.directory, path), { recursive: true });
@@ -145,7 +146,13 @@ export class NativeQueue {
 
   /** Writes these lines to batch/conf/slurm.conf, replacing those of the previous call. */
   addToSlurmConf(lines: string): void {
-    writeFileSync(join(this.directory, 'batch', 'conf', 'slurm.conf'), `${withoutSystemd['slurm.conf']}${lines}`);
+    const needed = withoutSystemd['slurm.conf'].filter((line) => !lines.includes(line.replace(/=.*/, '=')));
+    this.writeConf('slurm.conf', `${lines}\n${needed.join('\n')}\n`);
+  }
+
+  /** Writes a file of batch/conf/. */
+  writeConf(name: string, text: string): void {
+    writeFileSync(join(this.directory, 'batch', 'conf', name), text);
   }
 
   /** Returns the path on the server of a file in ann's home. */
@@ -175,12 +182,17 @@ export class NativeQueue {
     rmSync(root, { recursive: true, force: true });
     const { overlay } = new LiveFarm({ directory: this.directory, builtinOverlays, programFiles: [], log: () => {} })
       .published;
-    for (const { path, body, mode, isPrepended } of overlay.filter((file) => !basename(file.path).includes('$$'))) {
+    const tag = `$$HOST=${node}$$`;
+    const ofNode = overlay.filter(({ path }) => path.endsWith(tag) && /^etc\/(pam\.d|ssh)\//.test(path));
+    const common = overlay.filter(({ path }) => !basename(path).includes('$$'));
+    for (const { path: tagged, body, mode, isPrepended } of [...common, ...ofNode]) {
+      const path = tagged.replace(tag, '');
+      const ofImage = join(this.directory, 'images/debian-13/current/root', path);
+      if (isPrepended && !existsSync(ofImage)) continue;
       mkdirSync(dirname(join(root, path)), { recursive: true });
       if (body.kind === 'symlink') symlinkSync(body.target, join(root, path));
       else if (body.kind === 'bytes') writeFileSync(join(root, path), files[path] ?? body.bytes, { mode });
-      if (isPrepended)
-        appendFileSync(join(root, path), readFileSync(join(this.directory, 'images/debian-13/current/root', path)));
+      if (isPrepended) appendFileSync(join(root, path), readFileSync(ofImage));
     }
     const cgroup = join(this.cgroup, node);
     if (existsSync(cgroup)) removeCgroup(cgroup);

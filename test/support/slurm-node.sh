@@ -1,5 +1,5 @@
 #!/bin/sh
-# Stands for a node without an emulator: runs munged, slurmd and the keeper of `resumable` in the root of the farm's image.
+# Stands for a node without an emulator: runs munged, slurmd, sshd and the keeper of `resumable` in the root of the farm's image.
 # Call it as process 1 of new mount, pid, uts and cgroup namespaces, in the node's network namespace.
 # Arguments: the farm, the node's name, and a directory with the files that the overlays give the node.
 set -eu
@@ -8,7 +8,7 @@ mount -t tmpfs tmpfs /mnt
 cd /mnt
 mkdir upper scratch root
 mount -t overlay -o "lowerdir=$files:$farm/images/debian-13/current/root,upperdir=upper,workdir=scratch" overlay root
-mkdir -p root/checkpoints root/run/munge root/run/slurm root/run/farm root/old
+mkdir -p root/checkpoints root/run/munge root/run/slurm root/run/sshd root/run/farm root/old
 echo FARM_SERVER=10.11.0.1 >root/run/farm/boot.env
 mount -t proc proc root/proc
 mount -t sysfs sysfs root/sys
@@ -22,6 +22,7 @@ pivot_root . old
 umount -l /old
 mkdir -p /sys/fs/cgroup/system.slice
 munged --force --key-file=/etc/farm/munge.key
+/usr/sbin/sshd -D -e &
 systemd-socket-activate --accept --inetd --listen=/run/farm-resumable.socket /usr/lib/farm/resumable-keeper /checkpoints &
 until [ -S /run/farm-resumable.socket ]; do sleep 0.1; done
 chmod 0666 /run/farm-resumable.socket

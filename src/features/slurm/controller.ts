@@ -19,13 +19,14 @@ import type { NodeStatus } from '../../nodes/machines/status-response.ts';
 import { configurationStamp } from '../sssd/settings.ts';
 import { removeServerAccounts, syncControllerAccounts, syncServerAccounts } from './accounts.ts';
 import { sweepCheckpoints } from './checkpoints.ts';
-import { isConfigured, writeConfiguration } from './configuration.ts';
+import { joinLists } from './conf-lines.ts';
+import { Configuration, renderedSettings } from './configuration.ts';
 import { changeKnownHardware, hardwareAfterReport, hardwareOfNode, type KnownHardware } from './known-hardware.ts';
 import { inUseReason, type StateChange, stateChange } from './node-states.ts';
 import { type BatchPaths, batchPaths } from './paths.ts';
 import { ProblemRecorder } from './problems.ts';
 import { drainedReservations } from './reserved-nodes.ts';
-import { mungeKey, requireBatch } from './settings.ts';
+import { mungeKey, requireBatch, takesJobs } from './settings.ts';
 import { type BatchPowerRequest, mustStayOn, takePowerRequests } from './sleep.ts';
 import { changeState, isSlurmctldUp, requeueJobsOf, slurm, slurmNodes } from './slurm.ts';
 import { type SlurmImages, slurmImages } from './slurm-image.ts';
@@ -108,7 +109,8 @@ class Controller {
   private readonly options: ControllerOptions;
   private readonly paths: BatchPaths;
   private readonly problems: ProblemRecorder;
-  /** The last valid configuration. */
+  private readonly configuration: Configuration;
+  /** The last valid farm.yaml. */
   private farm: Farm;
   /** The daemons, and the values with which they were started. */
   private running: { readonly daemons: Slurmctld; readonly settings: string } | undefined;
@@ -125,11 +127,15 @@ class Controller {
   /** The last log lines after an unexpected exit, and the earliest restart time. */
   private lastCrash: { readonly lines: string; readonly until: number } | undefined;
 
+  /** True if slurmctld has exited since the last round. */
+  private hasExited = false;
+
   constructor(options: ControllerOptions, farm: Farm) {
     this.options = options;
     this.farm = farm;
     this.paths = batchPaths(options.directory);
     this.problems = new ProblemRecorder(this.paths.troubles, options.log);
+    this.configuration = new Configuration(options.directory);
   }
 
   /** Reconciles once. A failed step is recorded and independent steps continue. */
@@ -149,7 +155,7 @@ class Controller {
   }
 
   private async serve(seen: ReadonlyMap<string, NodeStatus>): Promise<void> {
-    const { farm, paths, problems } = this;
+    const { farm, paths, problems, configuration } = this;
     const { directory, log } = this.options;
     const images = slurmImages(farm);
     const known = await changeKnownHardware(paths.hardware, images.nodes, ({ name }, before) => {
@@ -157,16 +163,23 @@ class Controller {
       return now === undefined ? before : hardwareAfterReport(before, now);
     });
     await problems.step("record the queue's nodes", () => this.recordMembers(images));
-    const hasNewFiles = await problems.step('configure Slurm', () => writeConfiguration(farm, images, known));
+    if (this.hasExited && configuration.noteExit()) this.isStale = true;
+    this.hasExited = false;
+    const hasNewFiles = await problems.step('configure Slurm', () => configuration.write(farm, images, known));
     if (syncControllerAccounts(paths.accounts, farm) || hasNewFiles === true) this.isStale = true;
-    if (!isConfigured(farm)) return;
+    if (!configuration.exists) return;
     await this.keepRunning(images);
     if (!(await isSlurmctldUp(directory))) return;
     // slurmctld restarts to reconfigure, so defer commands to the next round.
     if (await problems.step('reconfigure Slurm', () => this.reconfigure())) return;
+    if (!this.isStale) configuration.noteAnswer();
+    await problems.step('apply all of your Slurm settings', () => {
+      // While her files are refused, the lines in use are not those that the administrator sees.
+      if (hasNewFiles !== undefined) configuration.checkEffect();
+    });
     await problems.step('set the states of nodes', () => this.setStates(seen, known));
     await problems.step('switch nodes on or off', () =>
-      this.switchNodes(images.nodes.flatMap(({ name }) => seen.get(name) ?? [])),
+      this.switchNodes(images.nodes.filter(takesJobs).flatMap(({ name }) => seen.get(name) ?? [])),
     );
     const swept = (await problems.step('remove old checkpoints', () => sweepCheckpoints(directory))) ?? [];
     if (swept.length > 0) log('info', 'batch.swept', { checkpoints: swept });
@@ -174,7 +187,7 @@ class Controller {
 
   /** The server leaves it to Slurm to switch these nodes off, and only these. */
   private recordMembers({ nodes }: SlurmImages): void {
-    const members = JSON.stringify(nodes.map(({ name }) => name));
+    const members = JSON.stringify(nodes.filter(takesJobs).map(({ name }) => name));
     if (members !== this.members) replaceFile(this.paths.members, members);
     this.members = members;
   }
@@ -187,7 +200,8 @@ class Controller {
     const boundInodes = [this.paths.rendered, this.paths.accounts].map((path) => statSync(path).ino);
     const sssdStamp = farm.sssd ? configurationStamp(farm.directory) : '';
     const startKey = [version, serverName(farm), farm.networks[0]?.server, sssdStamp, ...boundInodes].join(' ');
-    if (this.running?.settings === startKey) return;
+    // After an exit, the next round first decides which files to start with.
+    if (this.running?.settings === startKey || this.hasExited) return;
     if (lastCrash !== undefined && !this.isStale && Date.now() < lastCrash.until) {
       throw new FarmError(
         'batch.ended',
@@ -196,8 +210,10 @@ class Controller {
       );
     }
     await this.stop();
+    this.configuration.beginReading();
     const daemons = startSlurmctld(farm, directory, (line) => {
       this.problems.scanLogLine(line, Date.now());
+      this.configuration.scanLogLine(line);
       log(isErrorLine(line) ? 'warn' : 'debug', 'batch.slurm', { line });
     });
     this.running = { daemons, settings: startKey };
@@ -207,6 +223,7 @@ class Controller {
     void daemons.ended.then((lines) => {
       if (this.running?.daemons !== daemons) return;
       this.running = undefined;
+      this.hasExited = true;
       this.lastCrash = { lines, until: Date.now() + restartDelayMs };
     });
   }
@@ -214,6 +231,7 @@ class Controller {
   /** Returns true if a reload was needed. */
   private async reconfigure(): Promise<boolean> {
     if (!this.isStale) return false;
+    this.configuration.beginReading();
     await slurm(this.options.directory, 'scontrol', ['reconfigure']);
     this.isStale = false;
     this.awake = undefined;
@@ -257,9 +275,9 @@ class Controller {
     const { directory } = this.options;
     if (this.farm.batch?.sleepSeconds === undefined || seen.length === 0) return;
     const used = seen.filter(mustStayOn).map(({ name }) => name);
-    if (this.awake !== used.join(','))
-      await slurm(directory, 'scontrol', ['update', `SuspendExcNodes=${used.join(',')}`]);
-    this.awake = used.join(',');
+    const awake = joinLists(renderedSettings(directory).get('SuspendExcNodes'), ...used);
+    if (this.awake !== awake) await slurm(directory, 'scontrol', ['update', `SuspendExcNodes=${awake}`]);
+    this.awake = awake;
     for (const { order, nodes: named } of takePowerRequests(this.paths.orders)) {
       if (order === 'on') {
         // Nodes are woken a second apart, which must not hold up the next rounds.

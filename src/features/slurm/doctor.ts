@@ -9,17 +9,20 @@ import { foldNames } from '../../config/host-range.ts';
 import type { Finding } from '../../doctor/finding.ts';
 import { closedChains } from '../../doctor/firewall/findings.ts';
 import type { DoctorCheck } from '../../feature.ts';
+import type { RootView } from '../../image/distros/root-view.ts';
+import { effectiveConfiguration, hasPamModule, hasProgram } from '../../image/distros/traits.ts';
+import { Images } from '../../image-store/images.ts';
 import type { NodeStatus } from '../../nodes/machines/status-response.ts';
 import { imagesOf } from '../../overlays/file-owners.ts';
 import { accountClashes } from './accounts.ts';
-import { confLines } from './conf-lines.ts';
+import { renderedSettings } from './configuration.ts';
 import { describeHardwareLoss, hardwareOfNode, readKnownHardware } from './known-hardware.ts';
 import { isMountReason, isRoutineReason, type SlurmNode } from './node-states.ts';
 import { batchPaths } from './paths.ts';
 import { type Refusal, readBatchProblems, refusalTtlMs } from './problems.ts';
+import { takesJobs } from './settings.ts';
 import { isSlurmctldUp, slurmNodes } from './slurm.ts';
 import { slurmImages } from './slurm-image.ts';
-import { readFiles } from './sync-files.ts';
 
 const check = 'batch';
 
@@ -42,7 +45,7 @@ async function batchFindings(farm: Farm, statuses: readonly NodeStatus[], now: n
     warning(message, 'Slurm runs jobs by uid, so give the user the same name and uid in farm.yaml as on the server'),
   );
   try {
-    return [...(await queueFindings(farm, statuses, now)), ...clashes];
+    return [...(await queueFindings(farm, statuses, now)), ...sshRuleFindings(farm), ...clashes];
   } catch (error) {
     if (!(error instanceof FarmError)) throw error;
     return [warning(error.message, error.hint), ...clashes];
@@ -52,13 +55,35 @@ async function batchFindings(farm: Farm, statuses: readonly NodeStatus[], now: n
 /** Lists the ports that Slurm needs if the firewall `rules` drop packets by default. */
 export function batchFirewallFindings(farm: Farm, rules: readonly string[] = []): readonly Finding[] {
   if (farm.batch === undefined || rules.length === 0) return [];
-  const lines = confLines(readFiles(batchPaths(farm.directory).own), 'slurm.conf');
-  const settings = new Map(lines.flatMap(({ values }) => [...values]));
-  const ports = `${settings.get('slurmctldport') ?? 6817}/tcp ${settings.get('srunportrange') ?? suggestedSrunPorts}/tcp`;
-  const setRange = settings.has('srunportrange')
+  const settings = renderedSettings(farm.directory);
+  const ports = `${settings.get('SlurmctldPort') ?? 6817}/tcp ${settings.get('SrunPortRange') ?? suggestedSrunPorts}/tcp`;
+  const setRange = settings.hasAny('SrunPortRange')
     ? ''
     : `, and add SrunPortRange=${suggestedSrunPorts} to batch/conf/slurm.conf`;
   return [warning('the firewall may block slurmctld and srun', `open these ports to the nodes: ${ports}${setRange}`)];
+}
+
+function sshRuleFindings(farm: Farm): readonly Finding[] {
+  if (farm.batch?.sshNeedsJob !== true) return [];
+  const images = new Images(farm.directory, []);
+  return imagesOf(farm.nodes.filter(takesJobs)).flatMap((image) => {
+    const root = images.root(images.current(image));
+    return (root && sshRuleFinding(image, root)) ?? [];
+  });
+}
+
+/** Without its PAM module, a node refuses all users. Without a PAM file for sshd, it refuses none. */
+export function sshRuleFinding(image: string, root: RootView): Finding | undefined {
+  if (!hasProgram(root, 'sshd')) return undefined;
+  if (effectiveConfiguration(root, 'etc/pam.d/sshd') === undefined) {
+    const message = `\`ssh_needs_job\` has no effect in the image ${image}, which has no /etc/pam.d/sshd`;
+    return warning(message, 'give the image an sshd that uses PAM');
+  }
+  if (hasPamModule(root, 'pam_slurm_adopt')) return undefined;
+  return warning(
+    `no user can ssh to the nodes of the image ${image}, because \`ssh_needs_job\` needs pam_slurm_adopt.so`,
+    `run farm image build ${image}, and restart its nodes; an imported image needs the module from its own packages`,
+  );
 }
 
 async function queueFindings(farm: Farm, statuses: readonly NodeStatus[], now: number): Promise<readonly Finding[]> {

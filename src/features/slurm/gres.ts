@@ -5,12 +5,12 @@ import { type ConfLine, listedNames } from './conf-lines.ts';
 export function gpusByNode(lines: readonly ConfLine[], nodes: readonly string[]): ReadonlyMap<string, string> {
   const counts = new Map(nodes.map((node) => [node, new Map<string, number>()]));
   for (const line of lines) {
-    const { values } = line;
+    const { settings } = line;
     // MultipleFiles names the devices of a single GPU. slurmd ignores a GPU without any device.
-    const count = values.has('multiplefiles') ? 1 : listedNames(line, 'file').length;
-    if (values.get('name')?.toLowerCase() !== 'gpu' || count === 0) continue;
-    const resource = values.has('type') ? `gpu:${values.get('type')}` : 'gpu';
-    for (const node of values.has('nodename') ? listedNames(line, 'nodename') : nodes) {
+    const count = settings.hasAny('MultipleFiles') ? 1 : listedNames(line, 'File').length;
+    if (settings.get('Name')?.toLowerCase() !== 'gpu' || count === 0) continue;
+    const resource = settings.hasAny('Type') ? `gpu:${settings.get('Type')}` : 'gpu';
+    for (const node of settings.hasAny('NodeName') ? listedNames(line, 'NodeName') : nodes) {
       const ofNode = counts.get(node);
       ofNode?.set(resource, (ofNode.get(resource) ?? 0) + count);
     }

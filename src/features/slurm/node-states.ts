@@ -15,6 +15,8 @@ export interface SlurmNode {
   readonly reason: string | undefined;
 }
 
+type NodePolicies = Pick<BatchSetting, 'givesWay' | 'sleepSeconds'>;
+
 export type StateChange = { readonly to: 'drain'; readonly reason: string } | { readonly to: 'resume' };
 
 /** Marks the reasons that farm sets and clears. */
@@ -33,7 +35,7 @@ export function stateChange(
   slurm: SlurmNode,
   status: NodeStatus,
   known: Hardware | undefined,
-  setting: BatchSetting,
+  setting: NodePolicies,
 ): StateChange | undefined {
   const { reason: currentReason, states } = slurm;
   const isOurs = currentReason?.startsWith(reasonPrefix) === true;
@@ -60,7 +62,7 @@ function reasonFor(
   slurm: SlurmNode,
   status: NodeStatus,
   known: Hardware | undefined,
-  { givesWay, sleepSeconds }: BatchSetting,
+  { givesWay, sleepSeconds }: NodePolicies,
 ): string | undefined {
   if (!isReporting(status)) {
     if (slurm.reason?.startsWith('ResumeTimeout') === true || slurm.reason?.startsWith(wakeFailedReason) === true)

@@ -186,6 +186,10 @@ export function pamFiles(root: RootView, type: string): readonly string[] {
   return common.length > 0 ? common : present('system-auth', 'password-auth');
 }
 
+export function hasPamModule(root: RootView, name: string): boolean {
+  return findLibrary(root, `security/${name}.so`) !== undefined;
+}
+
 export const sshdConfiguration = 'etc/ssh/sshd_config';
 
 export function ignoresSshdDropIns(root: RootView): boolean {
