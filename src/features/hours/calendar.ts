@@ -2,6 +2,7 @@
 import { readFileSync, statSync } from 'node:fs';
 import { runInNewContext } from 'node:vm';
 import ICAL from 'ical.js';
+import { isoDay } from '../../base/days.ts';
 import { errorMessage, systemCode } from '../../base/errors.ts';
 import { unicodeText } from '../../base/files/encodings.ts';
 import { withPlainLineEnds } from '../../base/files/plain-spacing.ts';
@@ -78,7 +79,10 @@ function parseCalendar(text: string, { from, timeZone }: CalendarRequest): Calen
     const name = printable(item.summary ?? '')
       .replace(/\s+/g, ' ')
       .slice(0, maxNameLength);
-    const { isWhole, ...days } = daysBetween(wallTimeOf(startDate, timeZone), wallTimeOf(endDate, timeZone), name);
+    const begins = wallTimeOf(startDate, timeZone);
+    const ends = wallTimeOf(endDate, timeZone);
+    if (begins.toString() < from && ends.toString() < from) continue;
+    const { isWhole, ...days } = daysBetween(begins, ends, name);
     if (days.last >= from) (isWhole ? holidays : timed).push({ ...days, ...(name !== '' && { name }) });
     if (holidays.length + timed.length > maxEvents) throw new Error(`it has more than ${maxEvents} coming events`);
   }
@@ -98,12 +102,13 @@ function* occurrences(components: readonly ICAL.Component[], end: string): Gener
     (component) => component.getFirstPropertyValue('uid'),
   );
   for (const component of components) {
+    const flaw = flawOf(component);
+    if (flaw !== undefined) throw new Error(`the event "${component.getFirstPropertyValue('summary') ?? ''}" ${flaw}`);
     const isChange = component.hasProperty('recurrence-id');
     // The exceptions are listed, or the library would also apply the changes of other events.
     const item = new ICAL.Event(component, {
       exceptions: isChange ? [] : (changes.get(component.getFirstPropertyValue('uid')) ?? []),
     });
-    if (!component.hasProperty('dtstart')) throw new Error(`the event "${item.summary}" has no DTSTART`);
     // The library leaves out the first day of an event that has only RDATE.
     if (isChange || !component.hasProperty('rrule')) yield { item, startDate: item.startDate, endDate: item.endDate };
     if (isChange || !item.isRecurring()) continue;
@@ -113,6 +118,26 @@ function* occurrences(components: readonly ICAL.Component[], end: string): Gener
       if (occurrence.item === item || occurrence.item.modifiesFuture()) yield occurrence;
     }
   }
+}
+
+/** Finds what the library would silently read as another day, such as `2027-05-01`, or a rule of the lunar calendar. */
+function flawOf(event: ICAL.Component): string | undefined {
+  if (!event.hasProperty('dtstart')) return 'has no DTSTART';
+  for (const property of event.getAllProperties()) {
+    // RFC 7265: the name, the parameters and the type precede the values.
+    const [name, , type, ...values] = property.toJSON();
+    if (/^(?:dtstart|dtend|rdate|exdate)$/.test(name) && type !== 'period' && !values.every(beginsWithDay))
+      return `has an invalid date in ${name.toUpperCase()}; write it like 20271224`;
+    const parts = name === 'rrule' ? Object.keys(values[0]) : name === 'exrule' ? [name] : [];
+    const unknown = parts.find((part) => /^(?:byeaster|rscale|exrule)$/.test(part));
+    if (unknown !== undefined) return `repeats by ${unknown.toUpperCase()}, which farm cannot follow`;
+  }
+  return undefined;
+}
+
+function beginsWithDay(value: string): boolean {
+  const [, year, month, day] = /^(\d{4})-(\d\d)-(\d\d)/.exec(value) ?? [];
+  return year !== undefined && isoDay(Number(year), Number(month), Number(day)) !== undefined;
 }
 
 /** A time with a zone of its own is taken as it is written. */

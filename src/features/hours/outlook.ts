@@ -1,5 +1,15 @@
 // Lists a room's next openings and holidays in words, so that a slip in farm.yaml is seen. Pure.
-import { formatDay, formatHoliday, formatTime, type Holiday, type Hours, isHoliday, isYearly } from './schedule.ts';
+import {
+  formatDay,
+  formatHoliday,
+  formatTime,
+  type Holiday,
+  type Hours,
+  isHoliday,
+  isYearly,
+  minutesPerDay,
+  type WeeklyRange,
+} from './schedule.ts';
 
 /** The days that are searched for openings, which cover every yearly holiday. */
 const maxDaysAhead = 2 * 366;
@@ -16,10 +26,15 @@ export function nextOpenings({ ranges, holidays }: Hours, now: Temporal.PlainDat
     const times = inOrder.filter(({ day, to }) => day === date.dayOfWeek % 7 && to > passed);
     if (times.length === 0 || isHoliday(holidays, date)) continue;
     if (days.length === 0) end = ahead + 7;
-    const texts = times.slice(0, maxListed).map(({ from, to }) => `${formatTime(from)}-${formatTime(to)}`);
+    const texts = times.slice(0, maxListed).map(formatRange);
     days.push(`${formatDay(date, date.year !== now.year)} ${texts.join(' and ')}`);
   }
   return days;
+}
+
+/** Without the remark, `08:00-05:00` looks right to whoever has meant the afternoon. */
+function formatRange({ from, to }: WeeklyRange): string {
+  return `${formatTime(from)}-${formatTime(to)}${to > minutesPerDay ? ' (the next day)' : ''}`;
 }
 
 /** Returns the holidays that have not ended, the earliest first. Each that recurs has its next dates. */

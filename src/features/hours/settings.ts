@@ -25,7 +25,7 @@ const maxLength = 10_000;
 
 /** Makes a transform of `parse`. A list is joined, because YAML cuts `[Mon,Wed 08:00-12:00]` at each comma. */
 function readWith<Value>(parse: (text: string) => Value) {
-  return (value: string | readonly string[], context: z.RefinementCtx): Value => {
+  return (value: string | readonly (string | number)[], context: z.RefinementCtx): Value => {
     const text = [value].flat().join(',');
     try {
       if (text.length > maxLength) throw new Unreadable(`expected at most ${maxLength} characters, not ${text.length}`);
@@ -38,8 +38,9 @@ function readWith<Value>(parse: (text: string) => Value) {
   };
 }
 
+/** YAML makes a number of the year in `[May 6, 2027]`. */
 function textOrList(error: string) {
-  return z.union([z.string(), z.array(z.string())], { error });
+  return z.union([z.string(), z.array(z.union([z.string(), z.number()]))], { error });
 }
 
 const isOff = (text: string): boolean => /^(?:off)?$/i.test(text);

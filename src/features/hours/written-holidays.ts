@@ -32,15 +32,14 @@ const rangePattern = new RegExp(String.raw`^(${anyDay})(?: ?(?:\.{2,3}|-|/) ?(${
 
 /** Reads days, ranges and the names of calendars, with commas or line breaks between them. Throws `Unreadable`. */
 export function parseHolidays(written: string): WrittenHolidays {
-  // The comma of `May 6, 2027` separates nothing.
-  const entries = written.split(/[;\n]|,(?! ?\d{4}(?![-/.]\d))/).map((entry) => entry.trim());
+  const entries = written.split(/[;\n]/).flatMap(splitAtCommas);
   const address = entries.find((entry) => entry.includes('://'));
   if (address !== undefined)
     throw unreadable(
       address,
       "farm downloads no calendar; save it in the farm's directory as holidays.ics, and name that",
     );
-  const calendars = entries.filter((entry) => /\.(?:ics|ical)$/i.test(entry));
+  const calendars = entries.filter(isCalendar);
   if (calendars.length > maxCalendars) throw new Unreadable(`expected at most ${maxCalendars} calendars`);
   const dates = entries
     .filter((entry) => entry !== '' && !calendars.includes(entry))
@@ -55,6 +54,20 @@ export function parseHolidays(written: string): WrittenHolidays {
     throw unreadable(entry, `the day could be taken for the month; write ${choices}`);
   }
   return { holidays: dates.map(({ holiday }) => holiday), calendars };
+}
+
+function isCalendar(entry: string): boolean {
+  return /\.(?:ics|ical)$/i.test(entry);
+}
+
+/** The comma of `May 6, 2027` separates nothing. */
+function splitAtCommas(line: string): readonly string[] {
+  const entries: string[] = [];
+  for (const part of line.split(',').map((each) => each.trim())) {
+    const continuesDate = entries.length > 0 && /^\d{4}(?![-/.]\d)/.test(plainSpelling(part)) && !isCalendar(part);
+    entries.push(continuesDate ? `${entries.pop()}, ${part}` : part);
+  }
+  return entries;
 }
 
 function unreadable(entry: string, why: string): Unreadable {
@@ -80,7 +93,11 @@ function parseHoliday(entry: string): Holiday {
   const first = parseDay(firstText, entry);
   const last = parseDay(lastText, entry);
   if (isYearly(first) !== isYearly(last)) throw unreadable(entry, 'give both days a year, or neither');
-  if (!isYearly(first) && last < first) throw unreadable(entry, 'it ends before it begins');
+  // Only between dates in the form of ISO 8601 does a slash mean a range.
+  if (text.includes('/') && (isYearly(first) || hasMonthName(entry)))
+    throw unreadable(entry, 'the slash has two meanings; write a comma between single days, or `to` in a range');
+  const isInOneMonth = hasMonthName(entry) && first.slice(0, 'MM'.length) === last.slice(0, 'MM'.length);
+  if (last < first && (!isYearly(first) || isInOneMonth)) throw unreadable(entry, 'it ends before it begins');
   return { first, last };
 }
 

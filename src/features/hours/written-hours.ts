@@ -69,7 +69,7 @@ function parseTimes(text: string, line: string): Omit<WeeklyRange, 'day'> {
   const to = end.minutes > from ? end.minutes : end.minutes + minutesPerDay;
   if (start.hasAmOrPm !== end.hasAmOrPm) throw unreadable(line, 'write am or pm after both times, or after neither');
   if (from === end.minutes) throw unreadable(line, `${text} ends when it begins; a whole day is 00:00-24:00`);
-  const mayEndInAfternoon = end.isOneDigit && to > minutesPerDay;
+  const mayEndInAfternoon = end.isOneDigit && to > minutesPerDay && from < end.minutes + 12 * 60;
   const mayBeInAfternoon = start.isOneDigit && end.isOneDigit && from < firstMorningHour * 60;
   if (mayEndInAfternoon || mayBeInAfternoon) {
     const afternoon = `${formatTime(mayEndInAfternoon ? from : from + 12 * 60)}-${formatTime(end.minutes + 12 * 60)}`;

@@ -54,6 +54,7 @@ it('repeats events with their exceptions, and leaves out past and cancelled ones
       'UID:a RECURRENCE-ID;VALUE=DATE:20290501 DTSTART;VALUE=DATE:20290502',
       'UID:b DTSTART;VALUE=DATE:20270601 DTEND;VALUE=DATE:20270601 RDATE;VALUE=DATE:20290501',
       'UID:c DTSTART;VALUE=DATE:20270701 STATUS:CANCELLED',
+      'UID:d DTSTART;VALUE=DATE:20190701 DTEND;VALUE=DATE:20190630',
     ),
   );
   expect(found).toEqual(['2027-05-01', '2029-05-02', '2027-06-01', '2029-05-01'].map((day) => `${day}..${day}`));
@@ -63,6 +64,11 @@ it.each([
   ['a web page', '<!DOCTYPE html>', 'not an iCalendar file'],
   ['half a file', calendarOf(easter).slice(0, -30), 'did not end'],
   ['an event that ends before it begins', calendarOf('DTSTART:20270322 DTEND:20270301'), 'ends before it begins'],
+  ['a date with hyphens', calendarOf('SUMMARY:May DTSTART;VALUE=DATE:2027-05-01'), '"May" has an invalid date'],
+  ['a day that does not exist', calendarOf('DTSTART:20270222 DTEND:20270231'), 'invalid date in DTEND'],
+  ['a rule that follows Easter', calendarOf('DTSTART:20100404 RRULE:FREQ=YEARLY;BYEASTER=0'), 'repeats by BYEASTER'],
+  ['a lunar rule', calendarOf('DTSTART:20130210 RRULE:RSCALE=CHINESE;FREQ=YEARLY'), 'repeats by RSCALE'],
+  ['a rule for exceptions', calendarOf('DTSTART:20270301 RRULE:FREQ=DAILY EXRULE:FREQ=WEEKLY'), 'repeats by EXRULE'],
   ['a large file', calendarOf('x'.repeat(2 ** 20)), 'larger than 1 MB'],
   ['too many events', calendarOf('DTSTART:20270101T000000 RRULE:FREQ=HOURLY'), 'more than 2000 coming events'],
 ])('refuses %s', (_kind, content, message) => {

@@ -120,6 +120,7 @@ it.each([
   ['12pm-12am', 12, 24],
   ['10pm-2am', 22, 26],
   ['18:00-0:00', 18, 24],
+  ['22:00-2:00', 22, 26],
   ['5:00-22:00', 5, 22],
   ['7:00-9:00', 7, 9],
 ])('reads the times %s as %i to %i', (times, from, to) => {
@@ -140,9 +141,17 @@ it.each([
   ['24–31 Dec; Sept 1-3, 2027\n', '12-24..12-31 2027-09-01..2027-09-03'],
   ['05-01, 12-25', '05-01..05-01 12-25..12-25'],
   ['01-01', '01-01..01-01'],
+  ['2027-07-01/2027-08-15', '2027-07-01..2027-08-15'],
+  ['1 May, 2027–05–06', '05-01..05-01 2027-05-06..2027-05-06'],
 ])('reads the holidays %j', (text, expected) => {
   const holidays = hoursOf('holidays', text)?.holidays.map(({ first, last }) => `${first}..${last}`);
   expect(holidays?.join(' ')).toBe(expected);
+});
+
+it('tells the year of a date from a calendar that is named after its year', () => {
+  const { hours } = farmWith('hours: Mon 8-12, holidays: [May 6, 2027, 25 Dec, 2027.ics, 2028.ics]').nodes[0]!.profile;
+  expect(hours?.holidays.map(formatHoliday)).toEqual(['6 May 2027', '25 Dec']);
+  expect(hours?.calendars).toEqual(['2027.ics', '2028.ics']);
 });
 
 it.each([
@@ -183,6 +192,10 @@ it.each([
   ['holidays: [05.04.2027]', 'the order of day and month'],
   ['holidays: [5/4]', 'the order of day and month'],
   ['holidays: [05-04-2027..02-05-2027]', 'the order of day and month'],
+  ['holidays: [24.12]', 'the order of day and month'],
+  ['holidays: 1 May / 8 May', 'a comma between single days, or `to`'],
+  ['holidays: 28-3 Jan', 'it ends before it begins'],
+  ['holidays: 27 Oct to 3 Oct', 'it ends before it begins'],
   ['holidays: [24. Dez]', 'Dez is not a month'],
   ['holidays: "webcal://example.org/a.ics"', 'farm downloads no calendar'],
   ['holidays: [Easter]', 'expected a day'],
@@ -227,11 +240,11 @@ it('doctor shows a week of openings, and the next holidays', () => {
   const profile =
     'hours: "Mon,Wed 13-17,8-12, Sat 22:00-02:00", holidays: [12-24..01-06, 2026-05-01, 29 Feb, 2027-01-13]';
   expect(outlook(profile, '2026-12-30 10:00')).toEqual([
-    'ok opens Sat 9 Jan 2027 22:00-02:00, Mon 11 Jan 2027 08:00-12:00 and 13:00-17:00',
+    'ok opens Sat 9 Jan 2027 22:00-02:00 (the next day), Mon 11 Jan 2027 08:00-12:00 and 13:00-17:00',
     'ok has the holidays 24 Dec 2026 to 6 Jan 2027, 13 Jan 2027',
   ]);
   expect(outlook(profile, '2027-01-18 12:00')).toEqual([
-    'ok opens Mon 18 Jan 13:00-17:00, Wed 20 Jan 08:00-12:00 and 13:00-17:00, Sat 23 Jan 22:00-02:00',
+    'ok opens Mon 18 Jan 13:00-17:00, Wed 20 Jan 08:00-12:00 and 13:00-17:00, Sat 23 Jan 22:00-02:00 (the next day)',
     'ok has the holidays 24 Dec 2027 to 6 Jan 2028, 29 Feb 2028',
   ]);
 });
@@ -240,7 +253,7 @@ it('doctor warns of a holiday of more than half a year, and of a room that never
   expect(outlook('hours: Mon 8-12, holidays: 2027-07-01..2028-08-15', '2027-01-18 12:00')).toContain(
     'warn is closed for more than half a year: 1 Jul 2027 to 15 Aug 2028',
   );
-  expect(outlook('hours: Mon 8-12, holidays: 2 Jan to 1 Jan', '2027-01-18 12:00')).toContain(
+  expect(outlook('hours: Mon 8-12, holidays: 1 Feb to 31 Jan', '2027-01-18 12:00')).toContain(
     'warn does not open in the next two years',
   );
 });
