@@ -27,7 +27,7 @@ export function normalizeHeading(heading: string): string {
     .toLowerCase()
     .normalize('NFD')
     .replace(/[([].*/, '')
-    .replace(/[\s\p{M}_#*:.'-]/gu, '');
+    .replace(/[\s\p{M}_#*:.?'-]/gu, '');
 }
 
 /** Maps a heading such as `MAC Address`, `IP (room 1, left)` or `#node` to a known column. */
@@ -36,8 +36,12 @@ export function columnOf(heading: string): KnownColumn | undefined {
   return knownColumns.find((column) => headings[column].test(word));
 }
 
+/** The remark of a heading such as `MAC (Wi-Fi)`, whose column is not that of the NIC that boots. */
+const otherNicRemark = /[([].*\b(?:wlan|wi-?fi|wireless|bmc|ipmi|ilo|i?drac|old|alt)\b/i;
+
 /** Ranks ambiguous headings last: `Name` and `Address` may be a person's, and `Node` is often a number. */
 function vagueness(heading: string): number {
+  if (otherNicRemark.test(heading)) return 3;
   const word = normalizeHeading(heading);
   return word === 'node' ? 2 : Number(/^(?:address|name|nom|nombre|nome|host|computer|rechner)$/.test(word));
 }

@@ -1,7 +1,7 @@
 // Reads machines from a table (RFC 4180): name, mac, ip, id, profile, tags, uuid, client_id, in any order.
 import { columnsOf, csvColumns, findHeading, type Heading, normalizeHeading } from './columns.ts';
 import { csvRows, type Row } from './csv-rows.ts';
-import { isStateHeading } from './disabled.ts';
+import { emptyCellOf, isStateHeading, statusNotes } from './disabled.ts';
 import { foreignKeys } from './foreign-keys.ts';
 import { columnsByValues, startsWithMac } from './headerless.ts';
 import { type Imported, invalid, MachineList } from './imported.ts';
@@ -25,11 +25,18 @@ export function importTable([first, ...rows]: readonly Row[], source: string): I
   const list = new MachineList(columns.includes('unique_id') ? windowsKind(names) : undefined);
   const unread = names.filter((name, index) => columns[index] === undefined && name !== '' && !isStateHeading(name));
   list.ignored.push(...unread.map((name) => `column ${foreign.get(name) ?? name}`));
-  const stateColumns = [...names.entries()].filter(([, name]) => isStateHeading(name));
-  for (const row of rows.filter(hasValues)) {
-    // Concatenated files repeat the header row.
-    if (row.cells.every((cell, index) => cell.trim() === (names[index] ?? ''))) continue;
-    const states = stateColumns.map(([index, name]) => [name, row.cells[index] ?? ''] as const);
+  // Concatenated files repeat the header row.
+  const machines = rows.filter(
+    (row) => hasValues(row) && row.cells.some((cell, at) => cell.trim() !== (names[at] ?? '')),
+  );
+  const stateColumns = names.flatMap((name, index) => {
+    if (!isStateHeading(name)) return [];
+    const cells = machines.map((row) => row.cells[index]?.trim() ?? '');
+    return { name, cells, empty: emptyCellOf(name, cells) };
+  });
+  list.notes.push(...stateColumns.flatMap(({ name, cells }) => statusNotes(name, cells, source)));
+  for (const [index, row] of machines.entries()) {
+    const states = stateColumns.map(({ name, cells, empty }) => [name, cells[index] || empty] as const);
     addEnabledRow(list, row, columns, states, source);
   }
   return list;

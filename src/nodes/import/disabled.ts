@@ -9,7 +9,9 @@ const disablingHeading =
 const enablingHeading = /^(?:is)?(?:enabled?|active|aktiv|aktiviert|actif|activo)$/;
 const statusHeading = /^(?:status|state)$/;
 const disabledStatus =
-  /^(?:disabled|deactivated|inactive|ignored?|blocked|retired|decommission|deleted|archived|disposed|scrapped|deaktiviert|gesperrt)/i;
+  /^(?:disabled|deactivated|inactive|ignored?|blocked|retired|decommission|deleted|archived|disposed|scrapped|broken|defective|not (?:active|in use|ticked)|out of (?:order|service)|false$|deaktiviert|gesperrt|defekt|ausgemustert)/i;
+
+const maxStatusesShown = 10;
 
 /** A spreadsheet saves TRUE and FALSE in its own language. */
 const yes = /^(?:1(?:\.0+)?|y|yes|true|on|x|✓|✔|ja|wahr|oui|vrai|s[ií]|verdadero)$/i;
@@ -28,6 +30,21 @@ function disables([heading, value]: Field): boolean | undefined {
   if (yes.test(value) || no.test(value)) return yes.test(value) === disablingHeading.test(word);
   if (/^(?:enabled|active)$/i.test(value)) return false;
   return disabledStatus.test(value) || undefined;
+}
+
+/** Returns what an empty cell says in a table's column. Where the enabled rows have a tick, the others have nothing. */
+export function emptyCellOf(heading: string, cells: readonly string[]): string {
+  const marks = cells.filter((cell) => cell !== '');
+  const isTicked = marks.length > 0 && marks.every((cell) => yes.test(cell));
+  return isTicked && enablingHeading.test(normalizeHeading(heading)) ? 'not ticked' : '';
+}
+
+/** No list has all words for a state, so the user sees those that were taken for enabled, if they differ. */
+export function statusNotes(heading: string, cells: readonly string[], source: string): readonly string[] {
+  const taken = [...new Set(cells)].filter((cell) => cell !== '' && !disabledStatus.test(cell));
+  if (!statusHeading.test(normalizeHeading(heading)) || taken.length < 2) return [];
+  const values = taken.slice(0, maxStatusesShown).join(', ') + (taken.length > maxStatusesShown ? ', ...' : '');
+  return [`${source}: the rows with any of these values in ${heading} count as enabled: ${values}`];
 }
 
 export function isDisabled(fields: readonly Field[]): boolean {

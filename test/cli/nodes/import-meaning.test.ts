@@ -33,7 +33,10 @@ it.each([
   ['Disabled', '', 'x'],
   ['Enabled', 'TRUE', 'FALSE'],
   ['Aktiv', 'ja', 'nein'],
+  ['Enabled?', 'yes', 'no'],
   ['Status', 'offline', 'Retired'],
+  ['Status', 'in use', 'Not in use'],
+  ['Status', 'true', 'false'],
 ])('in a column %s, %j is a node and %j is not', async (heading, on, off) => {
   const rows = [
     { name: 'ada', mac: mac(1), [heading]: on },
@@ -47,6 +50,32 @@ it.each([
 
 it('refuses a row of which it is unclear whether it is disabled', async () => {
   await expect(lab.take(`name,mac,disabled\nada,${mac(1)},soon`)).rejects.toThrow('soon in disabled is neither');
+});
+
+it('takes an empty cell for a no if the other rows are ticked, and for a yes if they say no', async () => {
+  const list = (mark: string) => `name,mac,active\nada,${mac(1)},${mark}\nbob,${mac(2)},`;
+  const empty = lab.text();
+  expect(await lab.take(list('x'))).toContain('bob, which is disabled (active: not ticked)');
+  expect(lab.nodes()).toEqual(['ada 01 10.0.9.1']);
+  lab.write('farm.yaml', empty);
+  await lab.take(list('no'));
+  expect(lab.nodes()).toEqual(['bob 02 10.0.9.1']);
+});
+
+it('names the different states of the rows that it takes', async () => {
+  const rows = ['in use', 'on loan', 'retired'].map((status, index) => `pc${index},${mac(index)},${status}`);
+  expect(await lab.take(['name,mac,Status', ...rows].join('\n'))).toContain(
+    'the rows with any of these values in Status count as enabled: in use, on loan\n',
+  );
+});
+
+it.each([
+  'name,MAC (WLAN),IP (Wi-Fi),MAC (LAN),IP (LAN)',
+  'name,MAC [iDRAC],IP (BMC),MAC,Address',
+  'name,MAC (old),IP (old),MAC (new),IP (new)',
+])('takes the last two columns of %s', async (heading) => {
+  await lab.take(`${heading}\nada,${mac(2)},10.0.0.2,${mac(1)},10.0.0.1`);
+  expect(lab.nodes()).toEqual(['ada 01 10.0.0.1']);
 });
 
 it('leaves out a disabled NIC', async () => {
@@ -82,6 +111,11 @@ it("reads the leases that Kea's cleanup has moved, before the newer ones", async
   expect(lab.nodes()).toEqual(['pc1 01 10.0.0.1']);
 });
 
+it('keeps the name of a PC whose boot ROM, which sends none, has renewed its lease', async () => {
+  await lab.take(keaHeading + keaRow(1, 3600) + keaRow(1, 3600).replace('pc1', ''));
+  expect(lab.nodes()).toEqual(['pc1 01 10.0.0.1']);
+});
+
 it("takes only the active leases of an answer of Kea's API", async () => {
   const leases = [0, 2].map((state) => ({
     'hw-address': mac(state + 1),
@@ -104,6 +138,22 @@ it.each([
 ])("reads RouterOS's %j", async (list) => {
   await lab.take(list);
   expect(lab.nodes()).toEqual(['ada 01 10.0.0.1']);
+});
+
+it("says that RouterOS's pager has cut a table off, and names a disabled lease that has no name", async () => {
+  const printed = await lab.take(`Flags: X - DISABLED
+#   ADDRESS   MAC-ADDRESS        HOST-NAME  SERVER
+0   10.0.0.1  ${mac(1)}  ada        lab
+1 X 10.0.0.2  ${mac(2)}             lab
+-- [Q quit|D dump|down]`);
+  expect(printed).toContain(`list:4: ${mac(2)}, which is disabled`);
+  expect(printed).toContain('list:5: the leases after the first screen');
+});
+
+it("says that UniFi's answer is an error", async () => {
+  await expect(lab.take('{"meta":{"rc":"error","msg":"api.err.LoginRequired"},"data":[]}')).rejects.toThrow(
+    'list has no clients, but the error api.err.LoginRequired',
+  );
 });
 
 it.each([keaHeading, 'lease 10.0.0.1 {\n', '/ip dhcp-server lease\n'])('refuses 17 MB after %j', async (start) => {

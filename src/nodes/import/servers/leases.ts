@@ -35,12 +35,16 @@ function machineOf({ mac, clientId, place }: Lease): string {
 /** Adds the leases of a file to which the server appends each change, so that an address's last entry counts. */
 export function addLoggedLeases(list: MachineList, log: readonly LoggedLease[], isFarmAddress: IsFarmAddress): void {
   const lastOfAddress = new Map(log.map((lease) => [lease.address, lease]));
-  const active = log.filter((lease) => lease.isActive && lastOfAddress.get(lease.address) === lease);
+  // A boot ROM sends no name, and its entry replaces that of the PC's system.
+  const lastNames = new Map(log.flatMap((lease) => (lease.name === undefined ? [] : [[machineOf(lease), lease.name]])));
+  const active = log
+    .filter((lease) => lease.isActive && lastOfAddress.get(lease.address) === lease)
+    .map((lease) => ({ ...lease, name: lease.name ?? lastNames.get(machineOf(lease)) }));
   const leaseholders = new Set(active.map(machineOf));
   const known = log.filter(({ mac, clientId }) => (mac ?? clientId) !== undefined);
   for (const [machine, leases] of Map.groupBy(known, machineOf)) {
     if (leaseholders.has(machine)) continue;
-    const name = leases.findLast((lease) => lease.name !== undefined)?.name;
+    const name = lastNames.get(machine);
     const label = name === undefined ? machine : `${name} (${machine})`;
     list.ignored.push(`${leases.at(-1)?.place}: ${label}, whose lease has ended; switch it on, and import again`);
   }

@@ -18,11 +18,14 @@ export function importMikrotik(text: string, source: string, _included: unknown,
   const list = new MachineList('leases');
   for (const line of changes)
     list.ignored.push(`${source}:${line}: a command that changes leases; import a new export`);
+  const lines = text.trimEnd().split('\n');
+  if (lines.slice(-2).some((line) => line.includes('-- [Q quit|')))
+    list.ignored.push(`${source}:${lines.length}: the leases after the first screen; print them with without-paging`);
   if (leases.length === 0)
     list.notes.push(`${source}: RouterOS lists all its leases with: /ip dhcp-server lease print detail file=leases`);
   const inUse = leases.filter((lease) => {
     const values = new Map(lease.fields);
-    const machine = values.get('comment') ?? values.get('host-name') ?? values.get('mac-address') ?? 'a lease';
+    const machine = values.get('comment') || values.get('host-name') || values.get('mac-address') || 'a lease';
     return !leaveOutDisabled(list, lease.fields, `${source}:${lease.line}`, machine);
   });
   addLeases(

@@ -1,12 +1,18 @@
 // Reads the clients of a UniFi Network controller from the JSON of its APIs: `rest/user`, `stat/sta` and `clients`.
+import { FarmError } from '../../../base/errors.ts';
 import { leaveOutDisabled } from '../disabled.ts';
 import { type Imported, type IsFarmAddress, MachineList } from '../imported.ts';
 import { jsonRecords, type ListedRecord } from '../records.ts';
 import { addLeases, type Lease } from './leases.ts';
 
-export const unifiSignature = /"(?:use_fixedip|is_wired|usergroup_id|connectedAt|uplinkDeviceId)"\s*:/;
+export const unifiSignature = /"(?:use_fixedip|is_wired|usergroup_id|connectedAt|uplinkDeviceId)"\s*:|"api\.err\.\w/;
 
 export function importUnifi(text: string, source: string, _included: unknown, fits: IsFarmAddress): Imported {
+  const [, error] = /"msg"\s*:\s*"(api\.err\.\w{1,64})"/.exec(text) ?? [];
+  if (error !== undefined) {
+    const hint = "log in to the console in the same browser, check the site's name in the address, and save it again";
+    throw new FarmError('import.invalid', `${source} has no clients, but the error ${error}`, hint);
+  }
   const list = new MachineList('leases');
   const records = jsonRecords(text, source);
   const total = Number(/"totalCount"\s*:\s*(\d+)/.exec(text)?.[1]);
