@@ -97,6 +97,8 @@ export const interopPackages = [
   'procps',
   'python3',
   'python3-jsonschema',
+  'dbus-bin',
+  'dbus-daemon',
   'rpcbind',
   'socat',
   'strace',

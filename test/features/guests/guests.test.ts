@@ -33,7 +33,8 @@ it('changes no settings of a farm without guests, and no login screen of another
   expect(paths.filter((path) => !path.startsWith('usr/lib/farm/guest-login/'))).toEqual([]);
   // Some distributions have pam_namespace in every login, which would then get a mount namespace.
   const namespaces = 'etc/security/namespace.d/farm-guest-login.conf';
-  for (const path of [lightdm, 'etc/farm/guest-login', 'etc/lightdm/users.conf', namespaces]) {
+  const userList = ['etc/lightdm/users.conf', 'etc/dbus-1/system.d/farm-guest-login.conf'];
+  for (const path of [lightdm, 'etc/farm/guest-login', namespaces, ...userList]) {
     expect(fileOf('guest: true', path)).toBeDefined();
     expect(fileOf('guest: true', path, 'n2')).toBeUndefined();
   }
