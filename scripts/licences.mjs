@@ -12,7 +12,10 @@ const vendoredLicences = { koffi: ['vendor/node-addon-api/LICENSE.md', 'vendor/n
  */
 export function noticesOf(files) {
   const packages = new Set(files.flatMap((file) => /node_modules\/.*/.exec(packageOf(file))?.[0] ?? []));
-  return `farm's programs contain copies of these npm packages:\n\n${[...packages].sort().map(notice).join('\n')}`;
+  // The MPL requires a word on where the source is.
+  const heading =
+    "farm's programs contain copies of these npm packages. To get the source of one, run: npm pack NAME@VERSION";
+  return `${heading}\n\n${[...packages].sort().map(notice).join('\n')}`;
 }
 
 /** Returns the directory of the innermost package that contains `file`, or '' for one of farm's own files. */

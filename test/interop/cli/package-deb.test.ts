@@ -124,6 +124,7 @@ describe('the Debian package', () => {
       [...text.matchAll(/^([\w@/-]+) \d[\w.-]*, [\w.-]+:$/gm)].map(([, name = '']) => name);
     const copied = packagesIn(readFileSync(join(top, 'dist/licences.txt'), 'utf8'));
     expect(copied).toEqual(expect.arrayContaining(['zod', 'yaml', 'pino', 'handlebars', 'commander', 'diff']));
+    expect(copyright).toMatch(/To get the source.*\nical\.js [\d.]+, MPL-2\.0:/s);
     expect(packagesIn(copyright)).toEqual(expect.arrayContaining([...copied]));
   });
 
@@ -198,6 +199,24 @@ describe('the Debian package', () => {
     const [checks = ''] = dpkg('-I', deb, 'preinst').replace('/srv/farm', farm).split('# A running server');
     const stderr = status === 0 ? '' : expect.stringContaining('passwords: true');
     expect(withNodes(checks, { own: 'v26.1.0' }, 'upgrade')).toEqual({ status, stdout: '', stderr });
+  });
+
+  it.each([
+    ['hours_time_zone: Europe/London', 0, /^$/],
+    ['hours_time_zone: EST', 1, /farm\.yaml:3:.*America\/New_York.*dpkg --configure farm/s],
+    ['profiles: { default: { hours: Mon 1:00-5:00 } }', 1, /two meanings.*would not start again/s],
+  ])('after an upgrade of a farm with %j, ends with %i', (line, status, stderr) => {
+    const farm = mkdtempSync(join(work, 'farm-'));
+    const networks = 'networks: { main: { interface: eth1, address: 10.11.0.1/24 } }';
+    writeFileSync(join(farm, 'farm.yaml'), `name: lab\n${networks}\n${line}\n`);
+    const script = dpkg('-I', deb, 'postinst')
+      .replace('/srv/farm', farm)
+      .replace(/\/(?:run|etc)\/systemd\/system/g, join(farm, 'none'))
+      .replace('/usr/bin/farm', `${process.execPath} ${root}/usr/bin/farm`);
+    expect(withNodes(script, {}, 'configure', '0.6.0')).toMatchObject({
+      status,
+      stderr: expect.stringMatching(stderr),
+    });
   });
 
   it('runs from its unpacked location', () => {

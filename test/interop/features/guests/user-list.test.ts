@@ -18,7 +18,10 @@ const accounts = 'org.freedesktop.Accounts';
 function errorOf(method: string): string | undefined {
   const directory = temporaryDirectory();
   const policy = guestFiles(config, 'n1').find(({ path }) => path.startsWith('etc/dbus-1/system.d/'))?.text;
-  writeFileSync(join(directory, 'farm.conf'), policy?.replace('"lightdm"', `"${userInfo().username}"`) ?? '<busconfig/>');
+  writeFileSync(
+    join(directory, 'farm.conf'),
+    policy?.replace('"lightdm"', `"${userInfo().username}"`) ?? '<busconfig/>',
+  );
   writeFileSync(join(directory, `${accounts}.service`), `[D-BUS Service]\nName=${accounts}\nExec=/bin/false\n`);
   writeFileSync(
     join(directory, 'bus.conf'),
