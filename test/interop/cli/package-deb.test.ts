@@ -204,7 +204,7 @@ describe('the Debian package', () => {
   it.each([
     ['hours_time_zone: Europe/London', 0, /^$/],
     ['hours_time_zone: EST', 1, /farm\.yaml:3:.*America\/New_York.*dpkg --configure farm/s],
-    ['profiles: { default: { hours: Mon 1:00-5:00 } }', 1, /two meanings.*would not start again/s],
+    ['profiles: { default: { hours: Mon 1:00-5:00 } }', 1, /two meanings.*would not run again/s],
   ])('after an upgrade of a farm with %j, ends with %i', (line, status, stderr) => {
     const farm = mkdtempSync(join(work, 'farm-'));
     const networks = 'networks: { main: { interface: eth1, address: 10.11.0.1/24 } }';
