@@ -76,7 +76,11 @@ export function editableText(bytes: Buffer, directory: string): string {
  */
 function quickFarm(text: string, directory: string): Farm | undefined {
   const userLines: (readonly [name: string, line: string])[] = [];
-  const withoutUsers = takeUserLines(text, ({ name, start, end }) => userLines.push([name, text.slice(start, end)]));
+  const withoutUsers = takeUserLines(
+    text,
+    ({ name, start, end }) => userLines.push([name, text.slice(start, end)]),
+    false,
+  );
   const lines = readNodeLines(withoutUsers);
   const users = plainUsers(userLines);
   if (users === undefined || (lines === undefined && users.size === 0)) return undefined;
@@ -87,13 +91,23 @@ function quickFarm(text: string, directory: string): Farm | undefined {
     if (node === undefined) others.set(name, fields);
     else plain.set(name, node);
   }
-  const check = (rest: unknown): ReturnType<typeof validateFarm> => {
-    const withNodes = lines === undefined ? rest : withEntries(rest, 'nodes', others);
-    const isSound = withNodes !== undefined && (users.size === 0 || hasRoomFor(withNodes, 'users', users));
-    return isSound ? validateFarm(withNodes, directory, plain, users) : { issues: [] };
-  };
-  const file = readYaml(lines?.rest ?? withoutUsers, configFile, check, keepVarsSpelling);
-  return file.kind === 'data' ? file.data : undefined;
+  const rest = valueOfRest(lines?.rest ?? withoutUsers);
+  const withNodes = lines === undefined ? rest : withEntries(rest, 'nodes', others);
+  if (withNodes === undefined || (users.size > 0 && !hasRoomFor(withNodes, 'users', users))) return undefined;
+  const checked = validateFarm(withNodes, directory, plain, users);
+  return 'data' in checked ? checked.data : undefined;
+}
+
+/** The last text without its one-line nodes and users, and its value. Most edits change only such lines. */
+let lastRest: { readonly text: string; readonly value: unknown } | undefined;
+
+/** Returns undefined if `text` is no valid YAML. */
+function valueOfRest(text: string): unknown {
+  if (lastRest?.text !== text) {
+    const file = readYaml(text, configFile, (data) => ({ data }), keepVarsSpelling);
+    lastRest = { text, value: file.kind === 'data' ? file.data : undefined };
+  }
+  return lastRest.value;
 }
 
 /** Returns false if the map `key` has one of the names of `entries`, or if `key` was not the top-level key. */

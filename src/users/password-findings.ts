@@ -42,7 +42,11 @@ function pamFindings(farm: Farm, overlay: readonly OverlayFile[]): readonly Find
   const checksLogins = trustOf(farm).checksLogins && hasUsers;
   const needed = [...(checksLogins || mustChange ? ['auth'] : []), ...(mustChange ? ['password'] : [])];
   if (needed.length === 0) return [];
-  const images = new Images(farm.directory, overlay);
+  // The accounts are most of a large farm's files, and have no effect on PAM's.
+  const images = new Images(
+    farm.directory,
+    overlay.filter(({ path }) => !path.startsWith('etc/userdb/')),
+  );
   return imagesOf(farm.nodes).flatMap((name) => {
     const base = currentBase(images, name);
     const root = base && new RootView(base);

@@ -34,9 +34,6 @@ const keywords: ReadonlyMap<string, boolean | null> = new Map(
   }),
 );
 
-/** The longest comment that stands for several users. It is well below the longest line that `readYaml` accepts. */
-const maxCommentLength = 100_000;
-
 /** Returns undefined if the line needs a YAML parser, if only to report a duplicate key. */
 export function splitUserLine(line: string): UserLine | undefined {
   const [, head, , inner = '', tail = ''] = entry.exec(line) ?? [];
@@ -68,10 +65,14 @@ function scalarValue(text: string): unknown {
 }
 
 /**
- * Calls `take` for each one-line user, and returns `text` with comments in their place, so that a YAML parser reads the
- * rest at the same offsets.
+ * Calls `take` for each one-line user, and returns `text` with comments in their place. With `keepsOffsets`, those are
+ * as long as the users' lines, so that a YAML parser reads the rest at the same offsets.
  */
-export function takeUserLines(text: string, take: (line: PlacedUserLine) => void = () => {}): string {
+export function takeUserLines(
+  text: string,
+  take: (line: PlacedUserLine) => void = () => {},
+  keepsOffsets = true,
+): string {
   const runs: { start: number; end: number }[] = [];
   for (const { start, end } of singleLineEntries(text)) {
     const name = entry.exec(text.slice(start, end))?.[2];
@@ -79,11 +80,12 @@ export function takeUserLines(text: string, take: (line: PlacedUserLine) => void
     take({ name, start, end });
     // Adjacent lines become one, which is one token for the parser.
     const last = runs.at(-1);
-    if (last !== undefined && start - last.end <= '\r\n'.length && end - last.start <= maxCommentLength) last.end = end;
+    if (last !== undefined && start - last.end <= '\r\n'.length) last.end = end;
     else runs.push({ start, end });
   }
   const parts = runs.map(
-    ({ start, end }, index) => text.slice(runs[index - 1]?.end ?? 0, start) + '#'.padEnd(end - start),
+    ({ start, end }, index) =>
+      text.slice(runs[index - 1]?.end ?? 0, start) + '#'.padEnd(keepsOffsets ? end - start : 0),
   );
   return parts.join('') + text.slice(runs.at(-1)?.end ?? 0);
 }

@@ -13,12 +13,17 @@ import { PrivateState } from './private-state.ts';
 import { recoverFromContent } from './recovery.ts';
 import type { Root } from './root.ts';
 
+/** Returns the state as the journal has it. A file's size and times may be older than those of its content. */
+export function readJournaled(directory: string): PrivateState {
+  const state = new PrivateState();
+  for (const changes of readCheckedJournal(join(directory, 'journal'), readChanges)) state.applyAll(changes);
+  return state;
+}
+
 /** Returns the state and its last modification time, in milliseconds since the epoch. */
 export function readPrivate(directory: string): { readonly state: PrivateState; readonly changed: number } {
-  const journal = join(directory, 'journal');
-  const state = new PrivateState();
-  for (const changes of readCheckedJournal(journal, readChanges)) state.applyAll(changes);
-  let changed = statSync(journal, { throwIfNoEntry: false })?.mtimeMs ?? 0;
+  const state = readJournaled(directory);
+  let changed = statSync(join(directory, 'journal'), { throwIfNoEntry: false })?.mtimeMs ?? 0;
   const contents = new Contents(join(directory, 'content'));
   for (const object of state.objects.values()) {
     const content = typeof object.content === 'number' ? contents.stat(object.content) : undefined;

@@ -5,8 +5,12 @@ import { parseDirective, parseTaggedName } from './tags.ts';
 const maxNameBytes = 255;
 const maxPathBytes = 4095;
 
+/** Matches most valid paths at once: short ones in ASCII, with no tag and no name that begins with a dot. */
+const plainPath = /^(?=.{1,255}$)\w[\w.:@-]*(?:\/\w[\w.:@-]*)*$/;
+
 /** Returns the error text to follow the path in a message, or undefined if the path is valid. */
 export function overlayPathError(path: string): string | undefined {
+  if (plainPath.test(path)) return undefined;
   // Measure only long paths: UTF-8 needs at most three bytes per UTF-16 code unit.
   if (path.length > maxPathBytes / 3 && Buffer.byteLength(path) > maxPathBytes)
     return `is longer than ${maxPathBytes} bytes`;

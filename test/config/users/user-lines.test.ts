@@ -39,8 +39,8 @@ it.each([
   expect(() => parseFarm(`${head}users:\n${users}\n`, '/farm')).toThrow(message);
 });
 
-it('10,000 users with passwords are not taken for one long line', () => {
-  const password = `$6$salt$${'x'.repeat(86)}`;
-  const users = Array.from({ length: 10_000 }, (_, at) => `  u${at}: { uid: ${2000 + at}, password: "${password}" }\n`);
-  expect(parseFarm(`${head}users:\n${users.join('')}`, '/farm').users).toHaveLength(10_000);
+it('thousands of users are not taken for one long line', () => {
+  const password = `$6$salt$${'x'.repeat(390)}`;
+  const users = Array.from({ length: 3000 }, (_, at) => `  u${at}: { uid: ${2000 + at}, password: "${password}" }\n`);
+  expect(parseFarm(`${head}users:\n${users.join('')}`, '/farm').users).toHaveLength(3000);
 });

@@ -44,8 +44,12 @@ function homeOf({ login, home }: Holder): string | undefined {
 function membersOf({ users, groups }: Accounts): ReadonlyMap<number, number[]> {
   const gids = new Map(groups.map(({ name, gid }) => [name, gid]));
   const members = new Map(groups.map(({ gid }): [number, number[]] => [gid, []]));
-  for (const { uid, gid, groups: names } of users)
-    for (const each of new Set([gid, ...names.flatMap((name) => gids.get(name) ?? [])])) members.get(each)?.push(uid);
+  for (const { uid, gid, groups: names } of users) {
+    for (const each of [gid, ...names.map((name) => gids.get(name))]) {
+      const uids = each === undefined ? undefined : members.get(each);
+      if (uids?.at(-1) !== uid) uids?.push(uid);
+    }
+  }
   return members;
 }
 
@@ -88,12 +92,18 @@ export class GivenIds {
       const former = leftHomes.get(home)?.find((each) => mayOwnHome(farm, each.uid, home));
       return former === undefined ? [] : [{ of: 'home', name, id: uid, former: `uid ${former.uid}` }];
     });
+    const suspects = farm.groups.filter(({ name, gid }) => this.groups.get(gid)?.names.includes(name) === false);
+    return suspects.length === 0 ? ofUsers : [...ofUsers, ...this.groupReuses(farm, suspects, ofUsers)];
+  }
+
+  /** `suspects` are the groups whose gid has had only other names. */
+  private groupReuses(farm: Accounts, suspects: readonly Group[], ofUsers: readonly AccountReuse[]): AccountReuse[] {
     const reusingUids = new Set(ofUsers.map(({ id }) => id));
     const owners = new Map(farm.users.map((user) => [user.name, user]));
     const members = membersOf(farm);
-    const ofGroups = farm.groups.flatMap(({ name, gid }): AccountReuse[] => {
+    return suspects.flatMap(({ name, gid }): AccountReuse[] => {
       const given = this.groups.get(gid);
-      if (given === undefined || given.names.includes(name)) return [];
+      if (given === undefined) return [];
       const owner = owners.get(name);
       // A user's own group goes with its user.
       const formerLogin = owner?.gid === gid ? this.holders.get(owner.uid)?.login : undefined;
@@ -103,7 +113,6 @@ export class GivenIds {
         ? []
         : [{ of: 'gid', name, id: gid, former: given.names.at(-1) }];
     });
-    return [...ofUsers, ...ofGroups];
   }
 
   /** Records the farm's accounts, except those whose reuse `accepts` rejects. Returns true if anything is new. */

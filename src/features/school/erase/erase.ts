@@ -12,7 +12,7 @@ import { PasswordHistory } from '../../../config/edit/history/password-history.t
 import { removeUsers } from '../../../config/edit/users-text.ts';
 import type { Farm } from '../../../config/farm.ts';
 import { privateTrees } from '../../../roots/private-directories.ts';
-import { readPrivate } from '../../../vfs/private/read-private.ts';
+import { readJournaled } from '../../../vfs/private/read-private.ts';
 import { forgetReceipts } from '../handouts/receipts.ts';
 import { ImportLog } from '../history/import-log.ts';
 import { deleteFiles } from './leaver-files.ts';
@@ -100,7 +100,7 @@ function withoutAccounts(text: string, logins: readonly string[]): string {
 export function nodesWithFiles({ directory }: Farm, leavers: readonly Leaver[]): readonly string[] {
   const uids = new Set(leavers.map(({ uid }) => uid));
   return privateTrees(directory).filter((node) => {
-    const { objects } = readPrivate(privateDirectory(directory, node)).state;
+    const { objects } = readJournaled(privateDirectory(directory, node));
     return Iterator.from(objects.values()).some(({ uid }) => uids.has(uid));
   });
 }
