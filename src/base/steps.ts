@@ -98,3 +98,12 @@ export function* forEach<Item>(items: Iterable<Item>, action: (item: Item) => vo
     if (++count % itemsPerStep === 0) yield;
   }
 }
+
+/** Like `getOrInsertComputed`, for a value that takes steps to make. If two tasks make it at once, both get the first. */
+export function* remembering<Key, Value>(
+  known: { get(key: Key): Value | undefined; getOrInsert(key: Key, value: Value): Value },
+  key: Key,
+  making: (key: Key) => Steps<Value>,
+): Steps<Value> {
+  return known.get(key) ?? known.getOrInsert(key, yield* making(key));
+}

@@ -35,13 +35,15 @@ export function adaptOverlay(files: Files, root: RootView, isOwn: (file: Overlay
   const builtin = files.filter((file) => !isOwn(file));
   if (builtin.length === 0) return files;
   const paths = files.map(({ path }) => path);
-  const taken = new Set(files.filter((file) => isOwn(file) || file.isPrepended !== true).map(({ path }) => path));
-  const added = additions.flatMap((add) => add({ root, builtin, paths })).filter(({ path }) => !taken.has(path));
+  const offered = additions.flatMap((add) => add({ root, builtin, paths }));
+  const isTaken = (path: string): boolean =>
+    files.some((file) => file.path === path && (isOwn(file) || file.isPrepended !== true));
+  const added = offered.filter(({ path }) => !isTaken(path));
   const changes = [runtimePerl(root), readableHostKey(root, paths)].filter((change) => change !== undefined);
   const replaced = new Set(added.map(({ path }) => path));
   const kept = files.filter(({ path }) => !replaced.has(path));
-  const changed = kept.map((file) => (isOwn(file) ? file : changes.reduce((done, change) => change(done), file)));
-  return adaptRootKeys([...belowImageResolvers(changed, root, isOwn), ...added], root, isOwn);
+  const changed = changes.reduce((done, change) => done.map((file) => (isOwn(file) ? file : change(file))), kept);
+  return adaptRootKeys(belowImageResolvers(changed, root, isOwn).concat(added), root, isOwn);
 }
 
 /**

@@ -34,12 +34,13 @@ export function adaptRootKeys(files: Files, root: RootView, isOwn: (file: Overla
   const isRead =
     !needsHomeKeys(root) &&
     logins.values().every((login) => login === undefined || !farmKeysObstacle(login, (path) => above(root, path)));
-  const paths = new Set(files.map(({ path }) => path));
+  const paths = new Set(
+    files.map(({ path }) => path).filter((path) => path.startsWith(farmKeysPath) || path.startsWith(farmKeysSetting)),
+  );
   const closed = paths.has(farmKeysPath) ? imageHomeTags(root).map((tag) => farmKeysVersion(tag, undefined)) : [];
   return [...(isRead ? files : withHomeKeys(files)), ...closed.filter(({ path }) => !paths.has(path))].flatMap(
     (file) => {
-      if (isOwn(file)) return [file];
-      if (file.path !== farmKeysSetting && !sshdMainFiles.includes(file.path)) return [file];
+      if ((file.path !== farmKeysSetting && !sshdMainFiles.includes(file.path)) || isOwn(file)) return file;
       const plain = withKeyFiles(file, logins.get(''));
       if (file.path !== farmKeysSetting) return [plain];
       const tagged = [...logins].map(([tag, login]) => ({ ...withKeyFiles(file, login), path: `${file.path}${tag}` }));

@@ -1,20 +1,21 @@
 // Finds the current version of each image, and loads each version's file tree once for all nodes.
 import { existsSync, lstatSync, readFileSync, readlinkSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FarmError, systemCode, unlessError } from '../base/errors.ts';
-import { runCooperatively, runToCompletion, type Steps } from '../base/steps.ts';
+import { onDisk, runCooperatively, runToCompletion, type Steps } from '../base/steps.ts';
 import { imagesDirectory, overlayDirectory } from '../config/directory.ts';
 import type { RootKind } from '../config/inherited-keys.ts';
 import { piecesSuffix } from '../image/boot/pieces.ts';
 import { RootView } from '../image/distros/root-view.ts';
 import { startsAgent } from '../image/distros/traits.ts';
-import { mtreeWithin, parseMtree } from '../image/formats/mtree.ts';
+import { mtreeWithin, parsingMtree } from '../image/formats/mtree.ts';
 import { closedSquashfsFile, type ImageManifest, isOutdated, readManifest, squashfsFile } from '../image/manifest.ts';
-import { closedPaths } from '../image/root/closed-files.ts';
+import { findingClosedPaths } from '../image/root/closed-files.ts';
 import { withOwners } from '../overlays/file-owners.ts';
 import type { Base } from '../vfs/base.ts';
 import { type Grafted, grafting, type OverlayFile } from '../vfs/graft.ts';
-import { imageBase } from '../vfs/image-base.ts';
+import { buildingImageBase } from '../vfs/image-base.ts';
 import { adaptOverlay } from './adapt-overlay.ts';
 import { lentNodeFiles } from './lent-node.ts';
 import { openrcFiles } from './openrc.ts';
@@ -196,20 +197,25 @@ export class Images {
   base(version: ImageVersion): Grafted | undefined {
     const known = this.grafted.get(version);
     if (known !== undefined) return known;
-    const image = this.load(version);
-    if (image === undefined) return undefined;
-    const base = runToCompletion(this.grafting(image, this.overlay));
-    this.grafted.set(version, base);
+    const base = runToCompletion(this.buildingBase(version, this.overlay));
+    if (base !== undefined) this.grafted.set(version, base);
     return base;
+  }
+
+  /** Incremental version of `base`, with the given overlays. Only the image's own tree is kept. */
+  *buildingBase(version: ImageVersion, overlay: readonly OverlayFile[]): Steps<Grafted | undefined> {
+    const image = yield* this.loading(version);
+    return image && (yield* this.grafting(image, overlay));
   }
 
   private *grafting(image: Base, files: readonly OverlayFile[]): Steps<Grafted> {
     const owned = withOwners(withoutUnusedPodmanSettings(files, image), join(this.directory, image.version, 'root'));
-    const isOwn = ({ origin }: OverlayFile): boolean => origin?.startsWith(`${this.ownOverlay}/`) === true;
-    const adapted = adaptOverlay(owned, new RootView(image), isOwn);
-    const overlay = [...openrcFiles(image), ...withImageContents(adapted, image)];
+    yield;
+    const ownPrefix = `${this.ownOverlay}/`;
+    const adapted = adaptOverlay(owned, new RootView(image), ({ origin }) => origin?.startsWith(ownPrefix) === true);
+    yield;
     const lent = this.lacksNode(image.version) ? lentNodeFiles(this.farmDirectory) : [];
-    return yield* grafting(image, [...lent, ...overlay]);
+    return yield* grafting(image, lent.concat(openrcFiles(image), withImageContents(adapted, image)));
   }
 
   /** Returns the tree of a version without overlays; undefined if there is no such version. Throws `image.damaged`. */
@@ -236,23 +242,27 @@ export class Images {
   }
 
   private load(version: ImageVersion): Base | undefined {
-    const known = this.loaded.get(version);
-    if (known !== undefined) return known;
-    if (!versionPattern.test(version)) return undefined;
-    const directory = join(this.directory, version);
+    return runToCompletion(this.loading(version));
+  }
+
+  private *loading(version: ImageVersion): Steps<Base | undefined> {
+    const path = this.unreadManifest(version);
+    if (path === undefined) return this.loaded.get(version);
     let manifest: Buffer;
     try {
-      manifest = readFileSync(join(directory, 'root.mtree'));
+      manifest = yield* onDisk(
+        () => readFileSync(path),
+        () => readFile(path),
+      );
     } catch (error) {
       if (systemCode(error) === 'ENOENT') return undefined;
       throw error;
     }
     try {
-      const entries = parseMtree(this.within === undefined ? manifest : mtreeWithin(manifest, this.within));
-      const base = imageBase(version, join(directory, 'root'), entries);
-      this.closed.set(base, closedPaths(entries));
-      this.loaded.set(version, base);
-      return base;
+      const entries = yield* parsingMtree(this.within === undefined ? manifest : mtreeWithin(manifest, this.within));
+      const base = yield* buildingImageBase(version, join(this.directory, version, 'root'), entries);
+      this.closed.set(base, yield* findingClosedPaths(entries));
+      return this.loaded.getOrInsert(version, base);
     } catch (error) {
       throw new FarmError(
         'image.damaged',

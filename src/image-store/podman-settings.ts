@@ -6,5 +6,8 @@ const builtinTemplate = /\/templates\/root\/(usr\/share\/containers\/|etc\/syste
 
 export function withoutUnusedPodmanSettings(files: readonly OverlayFile[], image: Base): readonly OverlayFile[] {
   const hasPodman = ['usr/bin/podman', 'usr/local/bin/podman'].some((path) => resolveBasePath(image, path));
-  return hasPodman ? files : files.filter(({ origin = '' }) => !builtinTemplate.test(origin));
+  if (hasPodman) return files;
+  const origins = new Set(files.map(({ origin }) => origin));
+  const unused = new Set(origins.values().filter((origin = '') => builtinTemplate.test(origin)));
+  return files.filter(({ origin }) => !unused.has(origin));
 }

@@ -7,7 +7,7 @@ import type { OverlayFile } from '../vfs/graft.ts';
 /** Leaves such a file out unless its name leads to a regular file of the image. */
 export function withImageContents(files: readonly OverlayFile[], image: Base): readonly OverlayFile[] {
   return files.flatMap((file) => {
-    if (file.isPrepended !== true || file.body.kind !== 'bytes') return [file];
+    if (file.isPrepended !== true || file.body.kind !== 'bytes') return file;
     const original = new RootView(image).find(file.path);
     if (original?.content === undefined) return [];
     const { content, mode, uid, gid } = original;

@@ -22,8 +22,8 @@ export function withOwners(files: readonly OverlayFile[], root: string): readonl
   if (files.every(({ ownerNames }) => ownerNames === undefined)) return files;
   const accounts = accountsOf(root);
   return files.flatMap((file) => {
+    if (file.ownerNames === undefined) return file;
     const { ownerNames, ...rest } = file;
-    if (ownerNames === undefined) return [file];
     const { user, group } = ownerNames;
     const uid = user === undefined ? file.uid : accounts.user.get(user);
     const gid = group === undefined ? file.gid : accounts.group.get(group);

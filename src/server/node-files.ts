@@ -2,7 +2,8 @@
 // signatures.
 
 import { join } from 'node:path';
-import { gunzipSync } from 'node:zlib';
+import { promisify } from 'node:util';
+import { gunzip } from 'node:zlib';
 import type { Ipv4 } from '../base/addresses.ts';
 import { unlessError } from '../base/errors.ts';
 import { readInput } from '../base/files/read-input.ts';
@@ -56,21 +57,25 @@ interface NodeFileSources {
  * boot, the overlay has only world-readable files. Boot media use `medium/<image>/<version>` for `<node>`, and streamed
  * roots `stream/<image>/<version>`. Returns undefined if not found. Throws `FarmError` `overlay.size`, `image.*`.
  */
-export function nodeFile(sources: NodeFileSources, request: HttpRequest, client: Ipv4): HttpResponse | undefined {
+export async function nodeFile(
+  sources: NodeFileSources,
+  request: HttpRequest,
+  client: Ipv4,
+): Promise<HttpResponse | undefined> {
   const node = sources.live.published.byAddress.get(client);
   if (node === undefined) return undefined;
   const [, version] = packedRootPath.exec(request.path) ?? [];
   return version === undefined ? overlayOrProgram(sources, request, node) : closedRoot(sources, node, version);
 }
 
-function overlayOrProgram(
+async function overlayOrProgram(
   { live, images, ramRoots, access, sessions, streamedRoots }: NodeFileSources,
   request: HttpRequest,
   node: Node,
-): HttpResponse | undefined {
+): Promise<HttpResponse | undefined> {
   const [, name, source, named, file, suffix] = nodePath.exec(request.path) ?? [];
   if (named === undefined && name !== node.name) return undefined;
-  if (source === 'medium' && named !== undefined && images.image(named) === undefined)
+  if (source === 'medium' && named !== undefined && !images.exists(named))
     return {
       kind: 'error',
       status: 410,
@@ -85,8 +90,7 @@ function overlayOrProgram(
   }
 
   const version = named ?? sessions.nextVersion(node);
-  const base = version === undefined ? undefined : images.base(version);
-  if (base === undefined) return undefined;
+  if (version === undefined || !images.exists(version)) return undefined;
   const withSecrets = isSignature ? access.wasGranted(node.name) : request.method === 'GET' && access.grant(node);
   // After a server restart, an initramfs would get a root without keys. Refuse, so that it repeats DHCP and retries.
   if (!withSecrets && request.headers['user-agent'] === initramfsUserAgent)
@@ -97,8 +101,9 @@ function overlayOrProgram(
       hint: 'no action is needed: a booting node tries again by itself',
     };
   if (source === 'stream' && withSecrets && !isSignature) streamedRoots.note(node.address, version);
-  const archive = ramRoots.archive(base, node, withSecrets);
-  return bytesOrSignature(live, file?.toLowerCase().endsWith('.gz') ? archive : gunzipSync(archive), isSignature);
+  const archive = await ramRoots.archive(version, node, withSecrets);
+  const isPacked = archive === undefined || file?.toLowerCase().endsWith('.gz');
+  return bytesOrSignature(live, isPacked ? archive : await promisify(gunzip)(archive), isSignature);
 }
 
 /** Serves a packed root that has closed files to the initramfs of a node that runs it. Others are boot files. */

@@ -1,6 +1,8 @@
 // Serves the overlays of nodes with a root in memory, and their changes. src/agent/ram-root/README.md explains how.
 import { FarmError } from '../base/errors.ts';
 import { readJson } from '../base/json/read.ts';
+import { SerialQueue } from '../base/serial-queue.ts';
+import { remembering, runCooperatively, type Steps } from '../base/steps.ts';
 import type { HttpResponse } from '../boot/http/responses.ts';
 import type { HttpRequest } from '../boot/http/server.ts';
 import {
@@ -15,11 +17,14 @@ import {
 } from '../cluster/messages/server/overlay.ts';
 import { type Node, tagClient } from '../config/farm.ts';
 import { foldNames } from '../config/host-range.ts';
-import { overlayArchive } from '../image/build/overlay-archive.ts';
-import { ListingHistory, listOverlay, type NodeListing } from '../image/build/overlay-listing.ts';
+import { archivingOverlay } from '../image/build/overlay-archive.ts';
+import { ListingHistory, listingOverlay, type NodeListing } from '../image/build/overlay-listing.ts';
 import type { StatusProblem } from '../nodes/machines/status.ts';
 import { disruptionCheck } from '../nodes/machines/status-response.ts';
+import type { Published } from '../overlays/live.ts';
 import type { Base } from '../vfs/base.ts';
+import type { OverlayFile } from '../vfs/graft.ts';
+import type { TagClient } from '../vfs/tags/tags.ts';
 import type { ServerContext } from './feature-server.ts';
 
 /** A node that has not asked for this long is off, or runs something else. */
@@ -27,10 +32,22 @@ const followingMs = 3 * overlayPollMs;
 
 type Parts = Pick<ServerContext, 'live' | 'images' | 'bootTracker' | 'clock'>;
 
+/** A published farm, with the nodes' listings for it. Editions are numbered in the order of their publication. */
+interface Edition {
+  readonly number: number;
+  readonly published: Published;
+  readonly listings: WeakMap<Base, Map<string, NodeListing>>;
+}
+
 export class RamRoots {
   private readonly parts: Parts;
-  /** The nodes' listings for the published farm. */
-  private listings = new WeakMap<Base, Map<string, NodeListing>>();
+  /** Requests take turns, so that the work that they share is done once. */
+  private readonly turns = new SerialQueue();
+  private latest: Edition;
+  /** The edition of the last turn. */
+  private served: Edition;
+  /** The trees of the versions, for each overlay. */
+  private readonly bases = new WeakMap<readonly OverlayFile[], Map<string, Base>>();
   private readonly history = new ListingHistory();
   private readonly lastRequests = new Map<string, { readonly at: number; readonly notes: OverlayRequest['notes'] }>();
   /** The nodes whose overlays were too large at their last listing. */
@@ -38,48 +55,102 @@ export class RamRoots {
 
   constructor(parts: Parts) {
     this.parts = parts;
-    parts.live.onPublish(({ byName }) => {
-      this.listings = new WeakMap();
+    this.latest = { number: 0, published: parts.live.published, listings: new WeakMap() };
+    this.served = this.latest;
+    parts.live.onPublish((published) => {
+      this.latest = { number: this.latest.number + 1, published, listings: new WeakMap() };
       this.history.keep(
         (version) => parts.images.exists(version),
-        (name) => byName.has(name),
+        (name) => published.byName.has(name),
       );
+    });
+    parts.bootTracker.onStep((node, { kind }) => {
+      if (kind === 'menu' && node.profile.root !== 'nfs') this.prepare(node);
     });
   }
 
-  /** Returns the node's overlay.tar.gz. Throws `FarmError` `overlay.size`. */
-  archive(base: Base, node: Node, withSecrets: boolean): Buffer {
-    const client = tagClient(this.parts.live.published.farm, node);
-    const unpacked = this.parts.images.unpackedPaths(base.version);
-    // An edit may come before the agent's first request.
-    if (withSecrets) this.history.add(node.name, listOverlay(base, client, unpacked));
-    return overlayArchive(base, client, withSecrets ? 'listed' : 'world-readable', unpacked);
+  /** Builds the archive while the node loads its kernel. Its own request then meets any error again, and reports it. */
+  private prepare(node: Node): void {
+    const version = this.parts.bootTracker.sessions.nextVersion(node);
+    if (version === undefined || this.bases.get(this.latest.published.overlay)?.has(version)) return;
+    void Promise.allSettled([this.archive(version, node, true)]);
   }
 
-  answer({ body }: HttpRequest, node: Node): HttpResponse {
+  /**
+   * Runs `work` without blocking the server, on a farm that has all edits up to this call. It keeps the edition of the
+   * last turn if that has them, or a series of edits would make each waiting request begin anew. Resolves to undefined
+   * if the node has been removed.
+   */
+  private inTurn<Result>(
+    { name }: Node,
+    work: (edition: Edition, client: TagClient) => Steps<Result>,
+  ): Promise<Result | undefined> {
+    const { number } = this.latest;
+    return this.turns.run(() => {
+      if (this.served.number < number) this.served = this.latest;
+      const { farm, byName } = this.served.published;
+      const node = byName.get(name);
+      return node && runCooperatively(work(this.served, tagClient(farm, node)));
+    });
+  }
+
+  private *buildingBase({ published: { overlay } }: Edition, version: string): Steps<Base | undefined> {
+    const known = this.bases.getOrInsertComputed(overlay, () => new Map());
+    const base = known.get(version) ?? (yield* this.parts.images.buildingBase(version, overlay));
+    if (base !== undefined) known.set(version, base);
+    return base;
+  }
+
+  /** Returns the node's overlay.tar.gz; undefined for an unknown version. Throws `FarmError` `overlay.size`, `image.*`. */
+  archive(version: string, node: Node, withSecrets: boolean): Promise<Buffer | undefined> {
+    return this.inTurn(node, (edition, client) => this.archiving(edition, client, version, withSecrets));
+  }
+
+  private *archiving(
+    edition: Edition,
+    client: TagClient,
+    version: string,
+    withSecrets: boolean,
+  ): Steps<Buffer | undefined> {
+    const base = yield* this.buildingBase(edition, version);
+    if (base === undefined) return undefined;
+    const unpacked = this.parts.images.unpackedPaths(version);
+    // An edit may come before the agent's first request.
+    if (withSecrets) this.history.add(client.host, yield* listingOverlay(base, client, unpacked));
+    return yield* archivingOverlay(base, client, withSecrets ? 'listed' : 'world-readable', unpacked);
+  }
+
+  async answer({ body }: HttpRequest, node: Node): Promise<HttpResponse> {
     const encrypted = body?.toString() ?? '';
     for (const key of this.parts.bootTracker.sessions.keysOf(node)) {
       const json = decryptMessage(key, encrypted);
       if (json === undefined) continue;
       const request = readJson(json, readOverlayRequest);
       this.lastRequests.set(node.name, { at: this.parts.clock.now(), notes: request.notes });
-      const reply = this.replyTo(request, node);
+      const reply = await this.inTurn(node, (edition, client) => this.replying(edition, client, node, request));
       if (reply !== undefined) return { kind: 'text', text: encryptMessage(key, reply, encrypted) };
       return { kind: 'error', status: 404, message: `the image of ${node.name} is not built` };
     }
     return { kind: 'error', status: 403, message: `the request is not encrypted with the key of ${node.name}` };
   }
 
-  private replyTo({ version, digest, known, files }: OverlayRequest, node: Node): OverlayReply | undefined {
+  private *replying(
+    edition: Edition,
+    client: TagClient,
+    node: Node,
+    request: OverlayRequest,
+  ): Steps<OverlayReply | undefined> {
+    const { version, digest, known, files } = request;
     const { images, bootTracker } = this.parts;
     // `farm image gc` does not spare the version of a root in RAM, since the node has its own copy.
-    const own = images.exists(version) ? images.base(version) : undefined;
-    const base = own ?? images.base(bootTracker.sessions.nextVersion(node) ?? version);
+    const own = images.exists(version) ? yield* this.buildingBase(edition, version) : undefined;
+    const base = own ?? (yield* this.buildingBase(edition, bootTracker.sessions.nextVersion(node) ?? version));
     if (base === undefined) return undefined;
-    const listing = this.listings
-      .getOrInsertComputed(base, () => new Map())
-      // Today's agent must not replace one that runs on an outdated image's own Node.js.
-      .getOrInsertComputed(node.name, () => this.list(base, node, own !== undefined && !images.lacksNode(version)));
+    const listings = edition.listings.getOrInsertComputed(base, () => new Map());
+    // Today's agent must not replace one that runs on an outdated image's own Node.js.
+    const listing = yield* remembering(listings, node.name, () =>
+      this.listing(base, client, own !== undefined && !images.lacksNode(version)),
+    );
     this.history.add(node.name, listing);
     if (listing.digest !== digest) {
       const changes = known === undefined ? undefined : this.history.changes(node.name, listing, known);
@@ -90,17 +161,16 @@ export class RamRoots {
   }
 
   /** A revoked key must arrive even if the other files cannot. */
-  private list(base: Base, node: Node, followsAll: boolean): NodeListing {
-    const client = tagClient(this.parts.live.published.farm, node);
+  private *listing(base: Base, client: TagClient, followsAll: boolean): Steps<NodeListing> {
     const unpacked = this.parts.images.unpackedPaths(base.version);
-    this.oversized.delete(node.name);
+    this.oversized.delete(client.host);
     try {
-      if (followsAll) return listOverlay(base, client, unpacked);
+      if (followsAll) return yield* listingOverlay(base, client, unpacked);
     } catch (error) {
       if (!(error instanceof FarmError && error.code === 'overlay.size')) throw error;
-      this.oversized.add(node.name);
+      this.oversized.add(client.host);
     }
-    return listOverlay(base, client, unpacked, imageIndependentPaths);
+    return yield* listingOverlay(base, client, unpacked, imageIndependentPaths);
   }
 
   private isFollowing(name: string): boolean {

@@ -103,7 +103,7 @@ export function farmRoutes(parts: RouteParts): FarmRoutes {
     const path = request.path.slice(1);
     const { overlayAccess: access, sessions, streamedRoots } = bootTracker;
     const sources = { live, images, ramRoots: parts.ramRoots, access, sessions, streamedRoots };
-    const own = gate.refusal(request) === undefined ? nodeFile(sources, request, client) : undefined;
+    const own = gate.refusal(request) === undefined ? await nodeFile(sources, request, client) : undefined;
     if (own !== undefined) return own;
     // Menuless ROMs use only TFTP; an HTTP request must not consume a boot action.
     if (menuRequest(path)?.menu === 'nbi')

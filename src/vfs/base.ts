@@ -54,12 +54,21 @@ export const lastPrivateNumber = 0xffff_ffff;
 
 /** The names in one directory of the base, with all tagged versions of each. */
 export class BaseDirectory {
-  private readonly index = new TagIndex<DirectoryEntry>();
+  private readonly entries: readonly DirectoryEntry[];
+  private indexed: TagIndex<DirectoryEntry> | undefined;
   /** Entries in cookie order, cached on first listing. */
   private ordered: readonly DirectoryEntry[] | undefined;
 
   constructor(entries: readonly DirectoryEntry[]) {
-    for (const entry of [...entries].sort((a, b) => a.cookie - b.cookie)) this.index.add(entry.name, entry);
+    this.entries = entries;
+  }
+
+  /** The index is made at its first use, since a command or a node looks into few of the directories. */
+  private get index(): TagIndex<DirectoryEntry> {
+    if (this.indexed !== undefined) return this.indexed;
+    this.indexed = new TagIndex();
+    for (const entry of this.entries.toSorted((a, b) => a.cookie - b.cookie)) this.indexed.add(entry.name, entry);
+    return this.indexed;
   }
 
   /** Entries by stored (tagged) name, in cookie order. */

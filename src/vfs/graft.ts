@@ -1,5 +1,5 @@
 // Merges rendered overlays into an image. The resulting `Base` shares unchanged objects with the image.
-import { createHash, hash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { forEach, runToCompletion, type Steps } from '../base/steps.ts';
 import { type Base, BaseDirectory, type BaseObject, type Content, firstOverlayId, firstPrivateId } from './base.ts';
 import { hashedTime } from './timestamp.ts';
@@ -125,6 +125,7 @@ export function* grafting(image: Base, files: readonly OverlayFile[]): Steps<Gra
     const entries = [...names.values()];
     const links = 2 + entries.filter((entry) => object(entry.id)?.kind === 'directory').length;
     const created = new BaseDirectory(entries);
+    yield;
     const time = directoryTime(directory.mtime, entries);
     changed.set(id, { ...directory, links, mtime: time, ctime: time, directory: created });
   }
@@ -197,19 +198,17 @@ function objectFromOverlayFile(
 
 /** NFS clients invalidate their caches exactly when the content changes (RFC 1813 4.11). */
 function contentTime(body: OverlayFile['body']): Timestamp {
-  if (body.kind !== 'file')
-    return hashedTime(hash('sha256', body.kind === 'bytes' ? body.bytes : body.target, 'buffer'));
-  return hashedTime(
-    createHash('sha256')
-      .update(body.path)
-      .update(`\0${body.stamp ?? ''}`)
-      .digest(),
-  );
+  if (body.kind !== 'file') return timeOf(body.kind === 'bytes' ? body.bytes : body.target);
+  return timeOf(Buffer.concat([body.path, Buffer.from(`\0${body.stamp ?? ''}`)]));
+}
+
+/** The hash goes through hex, since a Buffer from node:crypto has memory of its own, which costs more than the hash. */
+function timeOf(data: Buffer | string): Timestamp {
+  return hashedTime(Buffer.from(hash('sha256', data), 'hex'));
 }
 
 /** The time changes exactly when the entries do, or the image's time of the directory. */
 function directoryTime(time: Timestamp, entries: readonly DirectoryEntry[]): Timestamp {
   const listing = entries.map(({ id, name }) => `${id}\0${name}\0`).join('');
-  const timeOf = (text: string): Timestamp => hashedTime(createHash('sha256').update(text).digest());
   return { ...timeOf(listing), seconds: timeOf(`${time.seconds}\0${listing}`).seconds };
 }

@@ -1,5 +1,6 @@
 // Builds the `Base` of an image from its manifest.
 // Objects are numbered in the manifest's order, so their ids are the same on every server.
+import { forEach, runToCompletion, type Steps } from '../base/steps.ts';
 import { type Base, BaseDirectory, type BaseObject, firstImageId, firstOverlayId } from './base.ts';
 import { shortHash } from './digest.ts';
 import type { Device, DirectoryEntry, Kind, ObjectId, Timestamp } from './tree.ts';
@@ -57,19 +58,24 @@ class ImageFile {
  * Builds the base of an image whose files are below `rootDirectory`. Throws if the manifest does not describe a tree.
  */
 export function imageBase(version: string, rootDirectory: string, entries: Iterable<ImageEntry>): Base {
+  return runToCompletion(buildingImageBase(version, rootDirectory, entries));
+}
+
+/** Incremental version of `imageBase`. */
+export function* buildingImageBase(version: string, rootDirectory: string, entries: Iterable<ImageEntry>): Steps<Base> {
   const directories = new Map<string, Draft>();
   const byInode = new Map<number, Draft>();
   const drafts: Draft[] = [];
   let cookie = firstImageId;
   let totalBytes = 0;
-  for (const entry of entries) {
+  yield* forEach(entries, (entry) => {
     const { holder, name } = parentAndName(version, directories, entry);
     const hardLinkTarget = entry.inode === undefined ? undefined : byInode.get(entry.inode);
     const draft = hardLinkTarget ?? { entry, id: cookie, parent: holder?.id ?? cookie, name, links: 0, children: [] };
     draft.links += 1;
     holder?.children.push({ name, id: draft.id, cookie });
     cookie += 1;
-    if (hardLinkTarget !== undefined) continue;
+    if (hardLinkTarget !== undefined) return;
     drafts.push(draft);
     totalBytes += entry.size;
     if (entry.inode !== undefined) byInode.set(entry.inode, draft);
@@ -78,12 +84,13 @@ export function imageBase(version: string, rootDirectory: string, entries: Itera
       if (holder !== undefined) holder.links += 1;
       directories.set(entry.path, draft);
     }
-  }
+  });
   const root = directories.get('.');
   if (root === undefined) throw new Error(`${version} has no root entry`);
   if (cookie > firstOverlayId) throw new Error(`${version} has more than ${firstOverlayId - firstImageId} paths`);
   const rootBytes = Buffer.from(rootDirectory).toString('latin1');
-  const table = new Map<ObjectId, BaseObject>(drafts.map((draft) => [draft.id, finish(draft, rootBytes)]));
+  const table = new Map<ObjectId, BaseObject>();
+  yield* forEach(drafts, (draft) => table.set(draft.id, finish(draft, rootBytes)));
   return { version, root: root.id, object: (id) => table.get(id), objectCount: table.size, totalBytes };
 }
 

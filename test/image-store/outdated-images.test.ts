@@ -8,8 +8,8 @@ import { decryptMessage, encryptMessage, type OverlayReply } from '../../src/clu
 import { parseFarm } from '../../src/config/config.ts';
 import { lentNodeDirectory } from '../../src/config/directory.ts';
 import { tagClient } from '../../src/config/farm.ts';
+import { indexFarm } from '../../src/config/registry.ts';
 import { imageFindings } from '../../src/doctor/images/built-images.ts';
-import { overlayArchive } from '../../src/image/build/overlay-archive.ts';
 import { nodeVersionIn } from '../../src/image/distros/nodejs.ts';
 import { RootView } from '../../src/image/distros/root-view.ts';
 import { imageFaults } from '../../src/image-store/image-faults.ts';
@@ -17,6 +17,7 @@ import { Images } from '../../src/image-store/images.ts';
 import { outdatedImageProblem, prepareLentNode } from '../../src/image-store/outdated-images.ts';
 import { RamRoots } from '../../src/server/ram-roots.ts';
 import { makeImage } from '../support/made-image.ts';
+import { overlayArchive } from '../support/overlay-archives.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'farm-outdated-'));
 const program = 'usr/lib/farm/runtime/bin/node';
@@ -74,7 +75,7 @@ it('a root in RAM does not get it', () => {
 it.each([
   ['old', ['etc/userdb/ann.user']],
   ['new', ['etc/userdb/ann.user', 'usr/lib/farm/farm-agent.mjs']],
-])('a running root in RAM of the %s image follows %j', (image, followed) => {
+])('a running root in RAM of the %s image follows %j', async (image, followed) => {
   const body = { kind: 'bytes', bytes: Buffer.alloc(0) } as const;
   const overlay = ['etc/userdb/ann.user', 'usr/lib/farm/farm-agent.mjs'].map((path) => ({
     path,
@@ -88,8 +89,8 @@ it.each([
   const key = Buffer.alloc(32);
   const parts = {
     images,
-    live: { onPublish: () => {}, published: { farm } },
-    bootTracker: { sessions: { keysOf: () => [key] } },
+    live: { onPublish: () => {}, published: { farm, overlay, ...indexFarm(farm) } },
+    bootTracker: { onStep: () => {}, sessions: { keysOf: () => [key] } },
     clock: Date,
   };
   const request = encryptMessage(key, {
@@ -98,7 +99,7 @@ it.each([
     notes: { kept: [], replaced: [] },
   });
   const node = farm.nodes[1] ?? expect.fail('n2 is missing');
-  const reply = new RamRoots(parts as never).answer({ body: Buffer.from(request) } as never, node);
+  const reply = await new RamRoots(parts as never).answer({ body: Buffer.from(request) } as never, node);
   const { listing }: OverlayReply = JSON.parse(
     decryptMessage(key, reply.kind === 'text' ? reply.text : '', request) ?? '',
   );

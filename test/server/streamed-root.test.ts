@@ -111,21 +111,23 @@ test('pieces come only from a public squashfs, and from within it', async () => 
 
 test("a version is in use from the boot that streams it until the node's next boot or shutdown", async () => {
   const { directory, live, images, version, n1 } = await streamingFarm();
-  const serve = async (work: (tracker: BootTracker) => void): Promise<void> => {
+  const serve = async (work: (tracker: BootTracker) => unknown): Promise<void> => {
     const tracker = new BootTracker(live, { now: () => 1e12 }, silentLog, { images, servesDhcp: true });
-    work(tracker);
+    await work(tracker);
     await tracker.close();
   };
-  const fetchOverlay = ({ overlayAccess: access, sessions, streamedRoots }: BootTracker): void => {
+  const fetchOverlay = async (bootTracker: BootTracker): Promise<void> => {
+    const { overlayAccess: access, sessions, streamedRoots } = bootTracker;
     const request = { method: 'GET', path: `/boot/stream/${version}/overlay.tar`, headers: {} } as HttpRequest;
-    const ramRoots = new RamRoots({ live, images } as never);
-    expect(nodeFile({ live, images, ramRoots, access, sessions, streamedRoots }, request, address)?.kind).toBe('bytes');
+    const ramRoots = new RamRoots({ live, images, bootTracker, clock: { now: () => 1e12 } });
+    const response = await nodeFile({ live, images, ramRoots, access, sessions, streamedRoots }, request, address);
+    expect(response?.kind).toBe('bytes');
   };
   await serve(fetchOverlay); // by a user of the node
   expect(readStreamedRoots(directory).get(address)?.version).toBeUndefined();
   await serve((tracker) => {
     tracker.registeredKey(n1, 'key');
-    fetchOverlay(tracker);
+    return fetchOverlay(tracker);
   });
   expect(readStreamedRoots(directory).get(address)?.version).toBe(version);
   const runningWhile = (stage: 'up' | 'silent' | 'off') =>

@@ -7,12 +7,12 @@ import { join } from 'node:path';
 import { expect, vi } from 'vitest';
 import { builtinOverlays } from '../../src/cli/package.ts';
 import { tagClient } from '../../src/config/farm.ts';
-import { overlayArchive } from '../../src/image/build/overlay-archive.ts';
 import { Images } from '../../src/image-store/images.ts';
 import { LiveFarm } from '../../src/overlays/live.ts';
 import { inside, ip, type Line, makeSpaces, removeNamespaces } from '../interop/support/namespaces.ts';
 import { command, farm, makeFarm, top } from './farm-under-test.ts';
 import { setInFarm } from './native-queue.ts';
+import { overlayArchive } from './overlay-archives.ts';
 
 export const nodeAddresses = { n1: '10.11.0.11', n2: '10.11.0.12' } as const;
 export type PamNode = keyof typeof nodeAddresses;

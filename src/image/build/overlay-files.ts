@@ -2,6 +2,7 @@
 // closed files. Only tagged names differ between nodes, so the image is walked once for all of them.
 import { readFileSync } from 'node:fs';
 import { FarmError } from '../../base/errors.ts';
+import { forEach, type Steps } from '../../base/steps.ts';
 import { byPath } from '../../cluster/messages/server/overlay.ts';
 import {
   type Base,
@@ -51,6 +52,7 @@ class Search {
   readonly found: Found[] = [];
   /** The names with tagged versions that the walk has passed over. */
   readonly tagged: Place[] = [];
+  private readonly entered: Omit<Place, 'name'>[] = [];
   private readonly base: Base;
   private readonly selection: Selection;
   private readonly client: TagClient;
@@ -64,11 +66,20 @@ class Search {
     this.entersTags = entersTags;
   }
 
-  walk(directory: BaseDirectory, above: string, isAdded: boolean): void {
-    const tagged = new Set(this.entersTags || !directory.tags.isTagged ? [] : taggedNames(directory));
-    for (const name of tagged) this.tagged.push({ directory, above, isAdded, name });
-    for (const { name, id } of directory.visible(this.client, 0))
-      if (!tagged.has(name)) this.visit({ directory, above, isAdded, name }, id);
+  /** Walks the directories that have been entered, and those below them. */
+  *walking(): Steps {
+    for (const { directory, above, isAdded } of this.entered) {
+      const tagged = new Set(this.entersTags || !directory.tags.isTagged ? [] : taggedNames(directory));
+      for (const name of tagged) this.tagged.push({ directory, above, isAdded, name });
+      yield* forEach(directory.visible(this.client, 0), ({ name, id }) => {
+        if (!tagged.has(name)) this.visit({ directory, above, isAdded, name }, id);
+      });
+      yield;
+    }
+  }
+
+  enter(directory: BaseDirectory, above: string, isAdded: boolean): void {
+    this.entered.push({ directory, above, isAdded });
   }
 
   visitTagged(place: Place): void {
@@ -85,7 +96,7 @@ class Search {
     const added = place.isAdded || isAdded(place, id);
     if ((added || unpacked?.has(path)) && (only?.some((prefix) => path.startsWith(prefix)) ?? true))
       this.found.push({ path, object, isUnpacked: !added });
-    if (object.directory !== undefined) this.walk(object.directory, `${path}/`, added);
+    if (object.directory !== undefined) this.enter(object.directory, `${path}/`, added);
   }
 }
 
@@ -111,7 +122,7 @@ interface Common {
 /** The walks of each base. A base never changes. */
 const walks = new WeakMap<Base, Common[]>();
 
-function commonFiles(base: Base, selection: Selection, anyClient: TagClient): Common {
+function* findingCommon(base: Base, selection: Selection, anyClient: TagClient): Steps<Common> {
   const { unpacked, isPublic, only } = selection;
   const done = walks.getOrInsert(base, []);
   const known = done.find(
@@ -120,7 +131,8 @@ function commonFiles(base: Base, selection: Selection, anyClient: TagClient): Co
   if (known !== undefined) return known;
   const search = new Search(base, selection, anyClient, false);
   const root = base.object(base.root)?.directory;
-  if (root !== undefined) search.walk(root, '', false);
+  if (root !== undefined) search.enter(root, '', false);
+  yield* search.walking();
   const common = { selection, found: search.found.sort(byPath), bytes: bytesOf(search.found), tagged: search.tagged };
   done.push(common);
   return common;
@@ -130,14 +142,15 @@ function commonFiles(base: Base, selection: Selection, anyClient: TagClient): Co
  * Returns the files that `client` sees, each list sorted by path. `common` is the same list for all clients of a base.
  * Throws `FarmError` `overlay.size`.
  */
-export function findOverlay(
+export function* findingOverlay(
   base: Base,
   client: TagClient,
   selection: Selection,
-): { readonly common: readonly Found[]; readonly own: readonly Found[] } {
-  const common = commonFiles(base, selection, client);
+): Steps<{ readonly common: readonly Found[]; readonly own: readonly Found[] }> {
+  const common = yield* findingCommon(base, selection, client);
   const search = new Search(base, selection, client, true);
   for (const place of common.tagged) search.visitTagged(place);
+  yield* search.walking();
   const bytes = common.bytes + bytesOf(search.found);
   if (bytes > maxOverlayBytes)
     throw new FarmError(
@@ -155,7 +168,9 @@ function bytesOf(found: readonly Found[]): number {
   );
 }
 
+const noData = Buffer.alloc(0);
+
 export function dataOf(content: Content | undefined): Buffer {
-  if (content === undefined) return Buffer.alloc(0);
+  if (content === undefined) return noData;
   return content.kind === 'bytes' ? content.bytes : readFileSync(content.path);
 }

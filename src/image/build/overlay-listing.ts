@@ -5,6 +5,7 @@
 // part is listed, summed up and compared once for all nodes, so a further node costs only its own part. A listing's
 // digest is those of its two parts, and each part has a history of the paths that have changed. So no earlier listing is
 // kept, and a node gets only the changes however late it asks.
+import { forEach, remembering, type Steps } from '../../base/steps.ts';
 import {
   byPath,
   contentDigest,
@@ -14,7 +15,7 @@ import {
 } from '../../cluster/messages/server/overlay.ts';
 import type { Base, Content } from '../../vfs/base.ts';
 import type { TagClient } from '../../vfs/tags/tags.ts';
-import { dataOf, type Found, findOverlay, type PathSet } from './overlay-files.ts';
+import { dataOf, type Found, findingOverlay, type PathSet } from './overlay-files.ts';
 
 /** The length of a part's digest, which is half of a listing's. */
 const partDigestLength = 32;
@@ -25,11 +26,20 @@ export class Part {
   readonly contents: readonly (Content | undefined)[];
   readonly digest: string;
 
-  constructor(found: readonly Found[]) {
+  static *listing(found: readonly Found[]): Steps<Part> {
     const listed = found.filter(isListed);
-    this.entries = listed.map(entryOf);
-    this.contents = listed.map(({ object }) => object.content);
-    this.digest = contentDigest(JSON.stringify(this.entries)).slice(0, partDigestLength);
+    const entries: OverlayEntry[] = [];
+    yield* forEach(listed, (each) => entries.push(entryOf(each)));
+    const json = JSON.stringify(entries);
+    yield;
+    const contents = listed.map(({ object }) => object.content);
+    return new Part(entries, contents, contentDigest(json).slice(0, partDigestLength));
+  }
+
+  private constructor(entries: Part['entries'], contents: Part['contents'], digest: string) {
+    this.entries = entries;
+    this.contents = contents;
+    this.digest = digest;
   }
 
   entryAt(path: string): OverlayEntry | undefined {
@@ -154,13 +164,16 @@ export class NodeListing {
 
 const commonParts = new WeakMap<readonly Found[], Part>();
 
-/**
- * Lists the files of `overlayArchive`, or those that begin with one of `only`. Throws `FarmError` `overlay.size`.
- */
-export function listOverlay(base: Base, client: TagClient, unpacked?: PathSet, only?: readonly string[]): NodeListing {
-  const { common, own } = findOverlay(base, client, { unpacked, isPublic: false, only });
-  const shared = commonParts.getOrInsertComputed(common, () => new Part(common));
-  return new NodeListing({ version: base.version, only }, shared, new Part(own));
+/** Lists the files of `archivingOverlay`, or those that begin with one of `only`. Throws `FarmError` `overlay.size`. */
+export function* listingOverlay(
+  base: Base,
+  client: TagClient,
+  unpacked?: PathSet,
+  only?: readonly string[],
+): Steps<NodeListing> {
+  const { common, own } = yield* findingOverlay(base, client, { unpacked, isPublic: false, only });
+  const shared = yield* remembering(commonParts, common, Part.listing);
+  return new NodeListing({ version: base.version, only }, shared, yield* Part.listing(own));
 }
 
 /** Remembers how the listings that nodes were given have changed since. */

@@ -2,6 +2,7 @@
 // Names and targets are bytes, escaped in octal as vis(3) does.
 import { WireError } from '../../base/errors.ts';
 import { comparePaths } from '../../base/files/paths.ts';
+import { forEach, runToCompletion, type Steps } from '../../base/steps.ts';
 import type { ImageEntry } from '../../vfs/image-base.ts';
 import type { Kind } from '../../vfs/tree.ts';
 
@@ -61,17 +62,22 @@ function escapeBytes(bytes: string): string {
 
 /** Reads a manifest. Throws `WireError` (`mtree.entry`, `mtree.escape`, `mtree.value`) with the offset of the line. */
 export function parseMtree(bytes: Buffer): ManifestEntry[] {
+  return runToCompletion(parsingMtree(bytes));
+}
+
+/** Incremental version of `parseMtree`. */
+export function* parsingMtree(bytes: Buffer): Steps<ManifestEntry[]> {
   const entries: ManifestEntry[] = [];
   const defaults = new Map<string, string>();
   let offset = 0;
-  for (const line of bytes.toString('latin1').split('\n')) {
-    const [name, ...words] = line.split(/[ \t\r]+/).filter((word) => word !== '');
-    if (name === '/set') for (const [key, value] of words.map(splitWord)) defaults.set(key, value);
+  yield* forEach(bytes.toString('latin1').split('\n'), (line) => {
+    const [name, ...words] = line.match(/[^ \t\r]+/g) ?? [];
+    if (name === '/set') setValues(defaults, words);
     else if (name === '/unset') for (const word of words) defaults.delete(word);
     else if (name !== undefined && !name.startsWith('#'))
-      entries.push(parseEntry(name, new Map([...defaults, ...words.map(splitWord)]), offset));
+      entries.push(parseEntry(name, setValues(new Map(defaults), words), offset));
     offset += line.length + 1;
-  }
+  });
   return entries;
 }
 
@@ -83,9 +89,13 @@ export function mtreeWithin(bytes: Buffer, directory: string): Buffer {
   return Buffer.from(lines.join('\n'), 'latin1');
 }
 
-function splitWord(word: string): [string, string] {
-  const equals = word.indexOf('=');
-  return equals < 0 ? [word, ''] : [word.slice(0, equals), word.slice(equals + 1)];
+function setValues(values: Map<string, string>, words: readonly string[]): Map<string, string> {
+  for (const word of words) {
+    const equals = word.indexOf('=');
+    if (equals < 0) values.set(word, '');
+    else values.set(word.slice(0, equals), word.slice(equals + 1));
+  }
+  return values;
 }
 
 function parseEntry(name: string, values: ReadonlyMap<string, string>, offset: number): ManifestEntry {
@@ -115,9 +125,7 @@ function parseEntry(name: string, values: ReadonlyMap<string, string>, offset: n
 function readPath(name: string, offset: number): string {
   if (name === '.') return name;
   const path = unescapeBytes(name.startsWith('./') ? name.slice(2) : name, offset);
-  const isValid =
-    name.includes('/') &&
-    path.split('/').every((part) => part !== '' && part !== '.' && part !== '..' && !part.includes('\0'));
+  const isValid = name.includes('/') && !path.includes('\0') && !/(?:^|\/)\.{0,2}(?:\/|$)/.test(path);
   if (!isValid) throw new WireError('mtree.entry', offset, `"${name}" is not a path from the root`);
   return path;
 }

@@ -39,7 +39,7 @@ export const tarEnd: Buffer = Buffer.alloc(2 * block);
 
 /** Returns padding up to the next block. */
 export function tarPadding(size: number): Buffer {
-  return Buffer.alloc(-size & (block - 1));
+  return tarEnd.subarray(0, -size & (block - 1));
 }
 
 /**
@@ -57,8 +57,8 @@ export function tarHead(entry: TarEntry): Buffer {
   }
   if (target.length > maxNameLength) parts.push(extra('K', '././@LongLink', Buffer.from(`${target}\0`, 'latin1')));
   if (path.length > maxNameLength) parts.push(extra('L', '././@LongLink', Buffer.from(`${path}\0`, 'latin1')));
-  parts.push(header(entry, typeFlags[entry.kind], path, target));
-  return Buffer.concat(parts);
+  const own = header(entry, typeFlags[entry.kind], path, target);
+  return parts.length === 0 ? own : Buffer.concat([...parts, own]);
 }
 
 function extra(flag: string, path: string, data: Buffer): Buffer {
@@ -72,7 +72,8 @@ function header(
   path: string,
   target: string,
 ): Buffer {
-  const bytes = Buffer.alloc(block);
+  // Unlike `alloc`, this takes the memory from Node.js's pool.
+  const bytes = Buffer.allocUnsafe(block).fill(0);
   bytes.write(path.slice(0, maxNameLength), 0, 'latin1');
   writeNumber(bytes, 100, 8, entry.mode);
   writeNumber(bytes, 108, 8, entry.uid);
@@ -93,9 +94,9 @@ function header(
 
 /** Writes octal, or GNU base-256 if that does not fit: uids above 2,097,151, files from 8 GiB. */
 function writeNumber(bytes: Buffer, at: number, length: number, value: number): void {
-  const digits = value.toString(8);
-  if (digits.length < length) {
-    bytes.write(digits.padStart(length - 1, '0'), at, 'latin1');
+  if (value < 8 ** (length - 1)) {
+    for (let place = length - 2, rest = value; place >= 0; place--, rest = Math.floor(rest / 8))
+      bytes[at + place] = 0x30 + (rest % 8);
     return;
   }
   bytes.writeBigUInt64BE(BigInt(value), at + length - 8);

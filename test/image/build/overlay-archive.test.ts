@@ -7,11 +7,10 @@ import { gunzipSync } from 'node:zlib';
 import { afterAll, describe, expect, test } from 'vitest';
 import { parseIpv4 } from '../../../src/base/addresses.ts';
 import { byPath, listingPath } from '../../../src/cluster/messages/server/overlay.ts';
-import { overlayArchive } from '../../../src/image/build/overlay-archive.ts';
-import { listOverlay } from '../../../src/image/build/overlay-listing.ts';
 import { parseMtree } from '../../../src/image/formats/mtree.ts';
 import { graft, type OverlayFile } from '../../../src/vfs/graft.ts';
 import { imageBase } from '../../../src/vfs/image-base.ts';
+import { listOverlay, overlayArchive } from '../../support/overlay-archives.ts';
 
 const imageRoot = mkdtempSync(join(tmpdir(), 'farm-overlay-'));
 afterAll(() => rmSync(imageRoot, { recursive: true }));

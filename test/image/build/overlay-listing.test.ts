@@ -9,12 +9,13 @@ import {
   updatedListing,
 } from '../../../src/cluster/messages/server/overlay.ts';
 import { dataOf } from '../../../src/image/build/overlay-files.ts';
-import { ListingHistory, listOverlay, type NodeListing } from '../../../src/image/build/overlay-listing.ts';
+import { ListingHistory, type NodeListing } from '../../../src/image/build/overlay-listing.ts';
 import { parseMtree } from '../../../src/image/formats/mtree.ts';
 import type { Base } from '../../../src/vfs/base.ts';
 import { graft, type OverlayFile } from '../../../src/vfs/graft.ts';
 import { imageBase } from '../../../src/vfs/image-base.ts';
 import type { TagClient } from '../../../src/vfs/tags/tags.ts';
+import { listOverlay } from '../../support/overlay-archives.ts';
 
 const image = imageBase(
   'tiny/000000000000',
