@@ -1,7 +1,7 @@
 // Measures edits, roots in memory, new homes and commands, in farms of several sizes.
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { existsSync, mkdirSync, mkdtempDisposableSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempDisposableSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { readKey } from '../../src/config/edit/key-file.ts';
 import { nodesKey } from '../../src/overlays/values.ts';
@@ -9,7 +9,7 @@ import { command, sharedImages, top } from '../../test/support/farm-under-test.t
 import { makeImage } from '../../test/support/made-image.ts';
 import { medianAndRange } from '../support/median.ts';
 import { Follower, type ListedNode } from './follower.ts';
-import { type Row, ServedFarm, serverAddress, sum, upTo } from './served-farm.ts';
+import { longestWait, type Row, ServedFarm, serverAddress, sum, upTo } from './served-farm.ts';
 import { addYearsOfUse, survey } from './survey.ts';
 
 interface Options {
@@ -67,24 +67,38 @@ async function repeated(rounds: number, measure: (round: number) => Promise<numb
   return values;
 }
 
+/** Returns the command's CPU time. */
+function addNode(farm: ServedFarm, number: number): number {
+  return farm.run('add-node', `52:54:00:78:00:${number.toString(16).padStart(2, '0')}`).seconds;
+}
+
 async function measureEdits(farm: ServedFarm, logins: readonly string[], rounds: number, row: Row): Promise<void> {
-  const comments = await repeated(rounds, () => edit(farm, withComment));
-  row('the reload after a comment, s', comments);
+  // The other processes have no part in making homes, and their time would only add noise.
+  const inMain: number[] = [];
+  const addComment = async (event?: string): Promise<number> => {
+    const before = farm.mainSeconds();
+    const seconds = await edit(farm, withComment, event);
+    inMain.push(farm.mainSeconds() - before);
+    return seconds;
+  };
+  row('the reload after a comment, s', await repeated(rounds, () => addComment()));
+  const reloadInMain = sum(inMain.splice(0)) / rounds;
+  row('of that, in the main process, s', [reloadInMain]);
   row('the reload after a new password, s', await repeated(rounds, () => edit(farm, withPassword(newHash()))));
 
   const homes = logins.slice(0, maxNewHomes).map((login) => join(farm.directory, 'shared/home', login));
-  for (const home of homes) rmdirSync(home);
-  const withHomes = await edit(farm, withComment, 'homes.made');
-  if (homes.some((home) => readdirSync(home).length === 0)) throw new Error('a new home lacks the files of /etc/skel');
-  row(`${homes.length} new homes, without the reload, s`, [withHomes - Math.min(...comments)]);
-
-  const commands: number[] = [];
-  const reloads = await repeated(rounds, (round) => {
-    const mac = `52:54:00:78:00:${round.toString(16).padStart(2, '0')}`;
-    return farm.costOf(() => commands.push(farm.run('add-node', mac).seconds), 'config.loaded');
+  await repeated(rounds, () => {
+    for (const home of homes) rmSync(home, { recursive: true });
+    return addComment('homes.made');
   });
-  row('`farm add-node`, s', commands);
-  row('the reload after it, s', reloads);
+  if (homes.some((home) => readdirSync(home).length === 0)) throw new Error('a new home lacks the files of /etc/skel');
+  row(
+    `${homes.length} new homes, without the reload, s`,
+    inMain.map((seconds) => seconds - reloadInMain),
+  );
+
+  const reloads = await repeated(rounds, (round) => farm.costOf(() => addNode(farm, rounds + round), 'config.loaded'));
+  row('the reload after `farm add-node`, s', reloads);
   row("the server's memory after these edits, MB", [farm.megabytes()], 0);
 }
 
@@ -97,14 +111,17 @@ async function measureFollowers(
   const key = nodesKey(readKey(farm.directory));
   const followers = nodes.map((node) => new Follower(node, key, farm.version));
   const measure = async (what: string, act: (follower: Follower) => Promise<void>): Promise<void> => {
-    const costOf = (some: readonly Follower[]) =>
-      farm.costOf(async () => {
-        for (const follower of some) await act(follower);
-      });
+    const actAll = async (some: readonly Follower[]): Promise<void> => {
+      for (const follower of some) await act(follower);
+    };
     for (const follower of followers) follower.bytes = 0;
-    const first = await costOf(followers.slice(0, 1));
-    row(`${followers.length} roots in memory ${what}, s`, [first + (await costOf(followers.slice(1)))]);
+    const waits: number[] = [];
+    const first = await farm.costOf(async () => waits.push(await longestWait(actAll(followers.slice(0, 1)))));
+    row(`${followers.length} roots in memory ${what}, s`, [
+      first + (await farm.costOf(() => actAll(followers.slice(1)))),
+    ]);
     row('of that, for the first node, s', [first]);
+    row('meanwhile, the longest wait of another request, s by the clock', waits);
     row('sent to each of them, kB', [sum(followers.map(({ bytes }) => bytes)) / followers.length / 1000], 1);
   };
   // Older builds have no compressed archive.
@@ -122,6 +139,11 @@ async function measureFollowers(
 async function measureFarm(farm: ServedFarm, { followers, rounds, parts }: Options, row: Row): Promise<void> {
   const logins = fill(farm, farm.size, row);
   const nodes: readonly ListedNode[] = JSON.parse(farm.run('node', 'list', '--json').output);
+  if (parts.includes('add-node'))
+    row(
+      '`farm add-node`, s',
+      upTo(rounds).map((round) => addNode(farm, round)),
+    );
   if (parts.includes('edits')) {
     await farm.serve();
     row("the server's start, s", [farm.cpuSeconds()]);

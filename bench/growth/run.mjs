@@ -5,7 +5,7 @@
 // --nodes: the sizes of the farms
 // --followers: the most nodes that follow the edits with a root in memory; by default, all do
 // --rounds: how often an edit is repeated
-// --only: `edits`, or the `survey` of the other commands and the routes
+// --only: `add-node`, the server's `edits`, or the `survey` of the other commands and the routes
 // --against: another build, which is measured after this one, with its own .farm/images if it has any
 // --smoke: one round with 30 nodes and a tiny image
 
@@ -28,8 +28,8 @@ const followers = Number(values.followers ?? Math.max(...sizes));
 const rounds = Number(values.rounds ?? (isSmoke ? 1 : 3));
 if (![...sizes, followers - 1, rounds].every((count) => Number.isInteger(count) && count > 0))
   refuse('--nodes, --followers and --rounds take whole numbers, and there must be two followers or more');
-const parts = ['edits', 'survey'].filter((part) => part === (values.only ?? part));
-if (parts.length === 0) refuse('--only takes edits or survey');
+const parts = ['add-node', 'edits', 'survey'].filter((part) => part === (values.only ?? part));
+if (parts.length === 0) refuse('--only takes add-node, edits or survey');
 
 await prepare({ needsRoot: true, packages: ['iproute2'], images: isSmoke ? [] : ['debian-13'] });
 enterOwnNamespaces();

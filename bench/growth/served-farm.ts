@@ -15,6 +15,9 @@ export const serverAddress = '10.77.0.1';
 /** The server's slowest poll comes every 2 s. In between, an idle server uses less than this, and so much for each node. */
 const quiet = { ms: 2500, cpuSeconds: 0.025, cpuSecondsPerNode: 0.0001 };
 
+/** The pause between two requests of `longestWait`. */
+const probeIntervalMs = 50;
+
 export type Row = (what: string, values: readonly number[], decimals?: number) => void;
 
 export const upTo = (count: number): readonly number[] => Array.from({ length: count }, (_, index) => index + 1);
@@ -34,6 +37,27 @@ export async function askServer(options: RequestOptions, body?: string): Promise
   const bytes = await buffer(response);
   if (response.statusCode !== 200) throw new Error(`${options.path}: ${response.statusCode} ${bytes}`);
   return bytes;
+}
+
+/** Runs Node.js, and returns its output and its CPU time in seconds. Its status 1 is an answer, and no failure. */
+export function runNode(...words: readonly string[]): { readonly output: string; readonly seconds: number } {
+  const before = secondsAt(statOf('self'), 13);
+  const options = { stdio: 'pipe', encoding: 'utf8', maxBuffer: 1 << 28 } as const;
+  const { status, stdout, stderr } = spawnSync(process.execPath, words, options);
+  if (status !== 0 && status !== 1) throw new Error(`node ${words.join(' ')} has failed: ${stderr}`);
+  return { output: stdout, seconds: secondsAt(statOf('self'), 13) - before };
+}
+
+/** Returns the longest time that the server takes to answer another request while `work` lasts, in seconds. */
+export async function longestWait(work: Promise<void>): Promise<number> {
+  const ended = work.then(() => true);
+  let longest = 0;
+  do {
+    const start = performance.now();
+    await askServer({ path: '/healthz' });
+    longest = Math.max(longest, performance.now() - start);
+  } while (!(await Promise.race([ended, delay(probeIntervalMs, false)])));
+  return longest / 1000;
 }
 
 export class ServedFarm {
@@ -58,17 +82,8 @@ export class ServedFarm {
     this.version = `debian-13/${readlinkSync(join(image, 'current'))}`;
   }
 
-  /** Runs a command, and returns its output and its CPU time in seconds. Its status 1 is an answer, and no failure. */
-  run(...words: readonly string[]): { readonly output: string; readonly seconds: number } {
-    const before = secondsAt(statOf('self'), 13);
-    const options = { stdio: 'pipe', encoding: 'utf8', maxBuffer: 1 << 28 } as const;
-    const { status, stdout, stderr } = spawnSync(
-      process.execPath,
-      [this.program, '-C', this.directory, ...words],
-      options,
-    );
-    if (status !== 0 && status !== 1) throw new Error(`farm ${words.join(' ')} has failed: ${stderr}`);
-    return { output: stdout, seconds: secondsAt(statOf('self'), 13) - before };
+  run(...words: readonly string[]): ReturnType<typeof runNode> {
+    return runNode(this.program, '-C', this.directory, ...words);
   }
 
   get isThisBuild(): boolean {
@@ -106,6 +121,11 @@ export class ServedFarm {
   cpuSeconds(): number {
     const stats = this.family().map(statOf);
     return sum(stats.flatMap((stat) => (stat.length === 0 ? [] : [secondsAt(stat, 11), secondsAt(stat, 13)])));
+  }
+
+  /** Only the process that answers DHCP and HTTP, with its threads. */
+  mainSeconds(): number {
+    return secondsAt(statOf(String(this.server?.pid)), 11);
   }
 
   /** The proportional set size of all its processes. */

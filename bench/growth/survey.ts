@@ -4,9 +4,10 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { privateDirectory } from '../../src/config/directory.ts';
+import { top } from '../../test/support/farm-under-test.ts';
 import { writeOnNode } from '../../test/support/node-writes.ts';
 import type { ListedNode } from './follower.ts';
-import { askServer, type Row, type ServedFarm, upTo } from './served-farm.ts';
+import { askServer, type Row, runNode, type ServedFarm, upTo } from './served-farm.ts';
 
 const sshKey = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl';
 const requestsPerRoute = 3;
@@ -82,6 +83,15 @@ const routes = [
   ...['history', 'log', 'dhcp', 'files', 'messages'].map((name) => `/api/v1/nodes/n2/${name}`),
 ];
 
+/** Programs that do only what no command can avoid, for comparison. They run in the farm's directory. */
+const floors = {
+  'starting Node.js': '',
+  'parsing farm.yaml with the package yaml': `require(${JSON.stringify(join(top, 'node_modules/yaml'))})
+    .parse(fs.readFileSync('farm.yaml', 'utf8'), { uniqueKeys: false })`,
+  "parsing all private trees' journals as JSON": `for (const file of fs.globSync('state/private/*/journal'))
+    for (const line of fs.readFileSync(file, 'utf8').match(/.+(?=\\n)/g)) JSON.parse(line)`,
+};
+
 export async function survey(farm: ServedFarm, logins: readonly string[], row: Row): Promise<void> {
   const headers = { authorization: `Bearer ${farm.run('page', 'token').output.trim()}` };
   for (const path of routes) {
@@ -94,4 +104,9 @@ export async function survey(farm: ServedFarm, logins: readonly string[], row: R
   for (const command of commandsFor(farm, logins)) time(command);
   await farm.stop();
   time('node rename n3 desk');
+  for (const [what, code] of Object.entries(floors)) {
+    const { output, seconds } = runNode('-p', `process.chdir(process.argv[1]); ${code}; 'done'`, farm.directory);
+    if (output !== 'done\n') throw new Error(`${what} has failed`);
+    row(`only ${what}, s`, [seconds]);
+  }
 }
