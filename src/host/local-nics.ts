@@ -1,11 +1,10 @@
 // Finds local NICs that can serve nodes, using sysfs-class-net.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { cardsOf, sysfs } from '../base/network/cards.ts';
 import { defaultRouteInterfaces } from '../base/network/default-route.ts';
 import { interfaceAddresses } from '../base/network/interface-addresses.ts';
 import type { LocalInterface } from '../config/edit/init-farm.ts';
-
-const sysfs = '/sys/class/net';
 
 /** Returns the NICs, plus the `named` interface of any kind if it exists. */
 export function localNics(named: string | undefined): readonly LocalInterface[] {
@@ -47,9 +46,7 @@ export function describeNic(name: string): string {
  */
 export function physicalNics(top = sysfs): readonly string[] {
   const has = (name: string, file: string): boolean => existsSync(join(top, name, file));
-  const below = (name: string) =>
-    readdirSync(join(top, name)).flatMap((file) => (file.startsWith('lower_') ? [file.slice('lower_'.length)] : []));
-  const isReal = (name: string): boolean => has(name, 'device') || (has(name, '.') && below(name).some(isReal));
+  const isReal = (name: string): boolean => cardsOf(name, top).length > 0;
   const real = (existsSync(top) ? readdirSync(top) : []).filter((name) => isReal(name) && !has(name, 'master'));
   const wired = real.filter((name) => !has(name, 'phy80211'));
   return (wired.length > 0 ? wired : real).sort((a, b) => a.localeCompare(b, 'en', { numeric: true }));

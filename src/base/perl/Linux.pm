@@ -45,6 +45,7 @@ sub EINTR() { 4 }
 sub EBADF() { 9 }
 sub EAGAIN() { 11 }
 sub EACCES() { 13 }
+sub ENODEV() { 19 }
 sub ENOTDIR() { 20 }
 sub EINVAL() { 22 }
 sub EROFS() { 30 }
@@ -193,6 +194,14 @@ sub SIOCGIFHWADDR() { 0x8927 }
 sub SIOCGIFINDEX() { 0x8933 }
 sub ARPHRD_ETHER() { 1 }
 sub IFF_UP() { 1 }
+
+# linux/sockios.h, linux/ethtool.h
+sub SIOCETHTOOL() { 0x8946 }
+sub ETHTOOL_GPAUSEPARAM() { 0x12 }
+sub ETHTOOL_GSTRINGS() { 0x1b }
+sub ETHTOOL_GSTATS() { 0x1d }
+sub ETHTOOL_GSSET_INFO() { 0x37 }
+sub ETH_SS_STATS() { 1 }
 
 # netlink(7), rtnetlink(7)
 sub NETLINK_ROUTE() { 0 }

@@ -27,6 +27,7 @@ import { imageSecretFindings } from '../../doctor/images/image-secrets.ts';
 import { streamingFindings } from '../../doctor/images/streaming.ts';
 import { imagesLacking } from '../../doctor/images-lacking.ts';
 import { optionFindings } from '../../doctor/network/dhcp-options.ts';
+import { flowControlFindings } from '../../doctor/network/flow-control.ts';
 import { arpTableFindings, networkFindings, serverFirewallFindings } from '../../doctor/network/networks.ts';
 import { portFindings } from '../../doctor/network/ports.ts';
 import { forgetFindings } from '../../doctor/nodes/forget.ts';
@@ -81,6 +82,7 @@ export const coreChecks: readonly DoctorCheck<CoreContext>[] = [
   ({ farm, trial }) => streamingFindings(farm, trial.files),
   ({ facts }) => privilegeFindings(facts),
   ({ farm, facts }) => networkFindings(farm, facts),
+  ({ farm }) => flowControlFindings(farm),
   ({ facts }) => serviceFindings(facts),
   ({ facts }) => startFindings(facts),
   ({ facts }) => portFindings(facts.ports, facts.serving),
