@@ -91,7 +91,7 @@ describe('a server without apt', () => {
       /^interfaces +yes +with NetworkManager$/m,
       /^time +yes +with farm's own SNTP client$/m,
       /^Slurm +yes +24.11$/m,
-      /^Secure Boot +yes +with the root's shim and GRUB$/m,
+      /^Secure Boot +yes +with the root's GRUB and shim, signed by Microsoft's UEFI CAs of 2011 and 2023$/m,
     ])
       expect(output).toMatch(row);
   });

@@ -25,7 +25,13 @@ import { findNode, nodeVersionIn } from '../distros/nodejs.ts';
 import type { ImageFacts } from '../distros/report.ts';
 import { RootView } from '../distros/root-view.ts';
 import { addRuntime, collectRuntime } from '../distros/runtime.ts';
-import { revokedLoaders, startsSecurely, useOwnLoaders, withoutSignedLoaders } from '../distros/secure-boot.ts';
+import {
+  revokedLoaders,
+  shimAuthorities,
+  startsSecurely,
+  useOwnLoaders,
+  withoutSignedLoaders,
+} from '../distros/secure-boot.ts';
 import { architectureOf, startsAgent, wantedPrograms } from '../distros/traits.ts';
 import { translateImageError } from '../failure.ts';
 import { formatMtree, type ManifestEntry } from '../formats/mtree.ts';
@@ -159,7 +165,15 @@ export async function importImage(options: ImportOptions): Promise<ImportedImage
     const image = await finalizeImage(building, imageDirectory, about, signingKey, signal, options.link);
     return {
       ...image,
-      facts: { name, root: RootView.of(join(image.directory, 'root'), entries), release, config, secureBoot, revoked },
+      facts: {
+        name,
+        root: RootView.of(join(image.directory, 'root'), entries),
+        release,
+        config,
+        secureBoot,
+        revoked,
+        shimAuthorities: shimAuthorities(join(image.directory, 'loaders')) ?? [],
+      },
       unkept: [
         ...findNfsLimitations(name, programsWithCapabilities(attributes, entries), readsTar),
         ...findUserVersions(entries),

@@ -4,7 +4,7 @@ import type { KernelConfig } from '../boot/kernel-config.ts';
 import { installHint as install } from './install-hint.ts';
 import type { RootView } from './root-view.ts';
 import { allPrograms } from './runtime.ts';
-import type { RevokedLoader } from './secure-boot.ts';
+import { authoritiesText, hasAllAuthorities, type RevokedLoader } from './secure-boot.ts';
 import * as traits from './traits.ts';
 import * as checks from './trials/checks.ts';
 import type { Trial, TrialSetup } from './trials/trial.ts';
@@ -25,6 +25,8 @@ export interface ImageFacts {
   /** The origin of the shim and GRUB that start the kernel under Secure Boot, if any do. */
   readonly secureBoot: 'own' | 'copied' | undefined;
   readonly revoked: readonly RevokedLoader[];
+  /** The years of Microsoft's CAs that have signed the shim. */
+  readonly shimAuthorities: readonly string[];
 }
 
 export interface ReportedImage extends ImageFacts {
@@ -293,11 +295,15 @@ function slurm(image: ReportedImage): Verdict {
 function secureBoot(image: ReportedImage): Verdict | readonly Verdict[] {
   const packages = install(image, 'shim-signed', 'grub-efi-amd64-signed');
   if (image.secureBoot === undefined) return no("no shim trusts the kernel's signature", packages);
-  if (image.revoked.length === 0) return yes(image.secureBoot === 'own' ? "with the root's shim and GRUB" : '');
-  return image.revoked.map(({ loader, generation, needed }) =>
-    partly(
-      `its ${loader} has SBAT generation ${generation}; a PC that has started a newer shim needs ${needed}`,
-      `update shim and GRUB with: farm image shell ${image.name}; or import it with --kernel-from debian-13`,
+  const otherLoaders = `update shim and GRUB with: farm image shell ${image.name}; or import it with --kernel-from debian-13`;
+  const signers = authoritiesText(image.shimAuthorities);
+  const obstacles = [
+    ...image.revoked.map(
+      ({ loader, generation, needed }) =>
+        `its ${loader} has SBAT generation ${generation}; a PC that has started a newer shim needs ${needed}`,
     ),
-  );
+    ...(hasAllAuthorities(image.shimAuthorities) ? [] : [`its shim is ${signers}`]),
+  ];
+  if (obstacles.length > 0) return obstacles.map((obstacle) => partly(obstacle, otherLoaders));
+  return yes(`with ${image.secureBoot === 'own' ? "the root's GRUB and shim," : 'a shim'} ${signers}`);
 }

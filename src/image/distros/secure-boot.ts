@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { unlessError } from '../../base/errors.ts';
-import { shimTrusts } from '../formats/authenticode.ts';
+import { namesSigner, shimTrusts } from '../formats/authenticode.ts';
 import { type Generations, generationsOf, levelOf } from '../formats/sbat.ts';
 import type { RootView } from './root-view.ts';
 import { signedLoadersOf } from './traits.ts';
@@ -19,6 +19,9 @@ const knownLevel: Generations = new Map([
   ['grub', 5],
 ]);
 
+/** Microsoft's CAs for the loaders of third parties, by year. Firmware ignores their expiry, but may have only one. */
+const authorities = { 2011: 'Microsoft Corporation UEFI CA 2011', 2023: 'Microsoft UEFI CA 2023' } as const;
+
 /** A shim or GRUB that a PC refuses once it has a higher SBAT level. */
 export interface RevokedLoader {
   readonly loader: 'shim' | 'GRUB';
@@ -34,6 +37,25 @@ function readLoader(loaders: string, name: string): Buffer {
 /** Returns true if the shim in a directory of loaders trusts the kernel. */
 export function startsSecurely(loaders: string, kernel: Buffer): boolean {
   return shimTrusts(readLoader(loaders, shimName), kernel);
+}
+
+/** Returns the years of the CAs that have signed the shim in a directory of loaders, or undefined if it has no shim. */
+export function shimAuthorities(loaders: string): readonly string[] | undefined {
+  const shim = readLoader(loaders, shimName);
+  if (shim.length === 0) return undefined;
+  return Object.entries(authorities).flatMap(([year, name]) => (namesSigner(shim, name) ? year : []));
+}
+
+export function hasAllAuthorities(years: readonly string[]): boolean {
+  return years.length === Object.keys(authorities).length;
+}
+
+/** Says who has signed a shim, and which PCs refuse it. */
+export function authoritiesText(years: readonly string[]): string {
+  if (hasAllAuthorities(years)) return `signed by Microsoft's UEFI CAs of ${years.join(' and ')}`;
+  if (years.length === 0) return "not signed by Microsoft, so a PC with its factory's keys refuses it";
+  const others = Object.keys(authorities).filter((year) => !years.includes(year));
+  return `signed only by Microsoft's UEFI CA ${years.join()}, so a PC that has only the CA of ${others.join()} refuses it`;
 }
 
 /** Returns those in a directory of loaders that its own shim revokes, or the shim in one of the `others`. */

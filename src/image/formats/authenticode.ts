@@ -23,6 +23,11 @@ function signerNames(file: Buffer): Buffer[] {
   return names;
 }
 
+/** Returns true if a signature of the file has a certificate of that common name, or one that is issued by it. */
+export function namesSigner(file: Buffer, name: string): boolean {
+  return signerNames(file).some((each) => each.toString('latin1', commonName.length + 2) === name);
+}
+
 export function shimTrusts(shim: Buffer, signed: Buffer): boolean {
   return signerNames(signed).some((name) => shim.includes(name));
 }

@@ -18,7 +18,15 @@ function trialWith(answer: Answer): Trial {
 
 async function rowsOf(files: Files, trial: Trial | string, more: Partial<ReportedImage> = {}) {
   const root = await viewOf(files);
-  const image = { name: 'own', release: '6.12.1', config, secureBoot: 'copied', revoked: [], ...more } as const;
+  const image = {
+    name: 'own',
+    release: '6.12.1',
+    config,
+    secureBoot: 'copied',
+    revoked: [],
+    shimAuthorities: ['2011', '2023'],
+    ...more,
+  } as const;
   return reportOn({ ...image, root, onNodes: root }, trial);
 }
 
@@ -77,6 +85,17 @@ it("hints name the root's own package manager", async () => {
   expect(await hintIn(debian)).toMatch(/-- sh -c 'apt-get update && apt-get install -y nfs-common'$/);
   expect(await hintIn(suse)).toMatch(/-- zypper install -y nfs-client$/);
   expect(await hintIn({})).toMatch(/install the equivalent of these Debian packages: nfs-common$/);
+});
+
+it.each([
+  ['2011', '2023'],
+  ['2023', '2011'],
+])("a shim that only Microsoft's CA of %s has signed is an obstacle", async (year, other) => {
+  expect(await obstacles(complete, { shimAuthorities: [year] })).toEqual([
+    expect.stringMatching(
+      `^Secure Boot, partly: its shim is signed only by .* CA ${year}, .* only the CA of ${other} `,
+    ),
+  ]);
 });
 
 it('a revoked GRUB and a kernel without checkpoints are obstacles', async () => {

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { revokedLoaders, useOwnLoaders } from '../../../src/image/distros/secure-boot.ts';
+import { revokedLoaders, shimAuthorities, useOwnLoaders } from '../../../src/image/distros/secure-boot.ts';
 import { certificateOf, type Files, signedBy, viewOf, withSections, writeRoot } from '../../support/viewed-root.ts';
 
 const copied = { 'grubx64.efi': signedBy('Debian CA', 'efinet tftp'), 'shimx64.efi': certificateOf('Debian CA') };
@@ -41,6 +41,15 @@ it.each<[string, Files, Buffer]>([
   ['an unsigned GRUB', { ...rocky, 'boot/efi/EFI/rocky/grubx64.efi': 'efinet tftp' }, signedBy('Rocky CA')],
 ])('the copied ones stay with %s', async (_, root, kernel) => {
   expect(await loadersFor(root, kernel)).toEqual(copied);
+});
+
+it.each([
+  ['Microsoft Corporation UEFI CA 2011', ['2011']],
+  ['Microsoft UEFI CA 2023', ['2023']],
+  ['Windows UEFI CA 2023', []],
+])('a shim that is signed by %s has the CAs %j, whatever names it has outside its signature', async (name, years) => {
+  const file = signedBy(name, String(certificateOf('Microsoft UEFI CA 2023')));
+  expect(shimAuthorities((await writeRoot({ 'shimx64.efi': file })).directory)).toEqual(years);
 });
 
 const sbat = (lines: string): string =>
