@@ -4,13 +4,13 @@ import { existsSync } from 'node:fs';
 import { dirname, relative, resolve } from 'node:path';
 import { isSeq, parseDocument } from 'yaml';
 import { FarmError } from '../base/errors.ts';
+import { isWithin } from '../base/files/paths.ts';
 import { withPlainSpaces } from '../base/files/plain-spacing.ts';
 import { replaceFile } from '../base/files/replace-file.ts';
 import { schemaLine } from '../base/yaml/schema-line.ts';
 import { configFile } from '../config/directory.ts';
 import {
   imageNamePattern,
-  isPackageName,
   isRecipePath,
   loadRecipe,
   ownRecipe,
@@ -18,6 +18,7 @@ import {
   recipeDocument,
   recipeNames,
 } from '../image/recipe.ts';
+import { entryProblem, isDebFile, packageOf } from '../image/recipe-packages.ts';
 
 /** The build writes this file. Its path is in users' recipes, so it must stay. */
 const recipeSchemaFile = new URL('../../dist/schemas/recipe.json', import.meta.url);
@@ -47,16 +48,11 @@ export function writeOwnRecipe(
   }
   // A shell splits a pasted list, or $(cat FILE), at neither CR nor no-break spaces.
   const names = packages.flatMap((each) =>
-    each === '' ? [each] : (withPlainSpaces(each).replaceAll('\r', ' ').match(/[^ ]+/g) ?? []),
+    each === '' || (isDebFile(each) && existsSync(each))
+      ? [each]
+      : (withPlainSpaces(each).replaceAll('\r', ' ').match(/[^ ]+/g) ?? []),
   );
-  const wrong = names.find((each) => !isPackageName(each));
-  if (wrong !== undefined) {
-    throw new FarmError(
-      'recipe.invalid',
-      `${JSON.stringify(wrong)} is not a valid Debian package name`,
-      'separate the names with spaces; apt-cache search WORD finds packages',
-    );
-  }
+  const entries = names.map((each) => entryFor(each, directory));
   const path = resolve(directory, `${name}.yaml`);
   const exists = existsSync(path);
   if (exists && from !== undefined)
@@ -64,15 +60,29 @@ export function writeOwnRecipe(
   if (exists) loadRecipe(path);
   const base = from ?? (recipeNames().includes(name) ? name : 'debian-13');
   const document = exists ? recipeDocument(path) : parseDocument(firstText(path, base));
-  for (const each of names) {
+  for (const each of entries) {
     const list = document.get('packages');
     if (!isSeq(list)) document.set('packages', document.createNode([each]));
-    else if (!list.toJSON().includes(each)) list.add(document.createNode(each));
+    else if (list.toJSON().findLast((entry) => packageOf(String(entry)) === packageOf(each)) !== each)
+      list.add(document.createNode(each));
   }
   const text = document.toString({ lineWidth: 0 });
   parseRecipe(text, path);
   replaceFile(path, text);
   return path;
+}
+
+/** The path of a .deb file starts in the working directory on the command line, and in `directory` in the recipe. */
+function entryFor(word: string, directory: string): string {
+  const problem = entryProblem(word);
+  if (problem !== undefined)
+    throw new FarmError(
+      'recipe.invalid',
+      `${JSON.stringify(word)} is not a valid Debian package name: ${problem}`,
+      'separate the names with spaces; apt-cache search WORD finds packages',
+    );
+  if (!isDebFile(word)) return word;
+  return isWithin(resolve(word), resolve(directory)) ? `./${relative(directory, word)}` : resolve(word);
 }
 
 function firstText(path: string, from: string): string {

@@ -12,11 +12,14 @@ import { printable } from '../base/printable.ts';
 import { describeZodIssue, didYouMean, toValidationIssues, type ValidationIssue } from '../base/validation-errors.ts';
 import { type Checked, readYaml } from '../base/yaml/file.ts';
 import { withYamlSpacing } from '../base/yaml/spacing.ts';
+import { aptFileWarnings } from './apt/recipe-settings.ts';
+import { debconfSchema } from './debconf.ts';
 import { type ModuleChoice, type ModuleClassName, moduleClasses } from './formats/modules.ts';
 import { type Locale, localeFiles, localePatterns, resolveLocale } from './locale.ts';
 import { type Distribution, distributions, type Sources } from './mirror.ts';
 import { quickStartFiles } from './quick-start.ts';
 import type { RecipeFile } from './recipe-file.ts';
+import { isDebFile, latestEntries, packageEntrySchema, packageNameSchema } from './recipe-packages.ts';
 import { decodePublicKeys, type Repository, repositoriesSchema, repositoryKeys } from './repositories.ts';
 
 /** A program that runs as root in the image, after its packages and files are there. */
@@ -38,7 +41,10 @@ export interface Recipe extends Sources {
   readonly keyring: string | undefined;
   /** Upper bound on file timestamps, in seconds since 1970 (SOURCE_DATE_EPOCH). */
   readonly epoch: number;
+  /** Entries as recipe-packages.ts describes them. The path of a .deb file is absolute. */
   readonly packages: readonly string[];
+  /** Lines for debconf-set-selections(1). */
+  readonly debconf: string;
   /** The kernel package, or a package that depends on it. */
   readonly kernel: string;
   /** Kernel modules to include in the initramfs. */
@@ -59,10 +65,6 @@ export const imagesSource = fileURLToPath(new URL('../../images/', import.meta.u
 
 export const imageNamePattern: RegExp = /^[a-z0-9][a-z0-9.-]*$/;
 
-// Package names follow Debian policy 5.6.1, with apt's `name=version` and `name/suite`.
-const packageSchema = z
-  .string()
-  .regex(/^[a-z0-9][a-z0-9.+-]+([=/][A-Za-z0-9.+:~-]+)?$/, 'expected the name of a Debian package');
 const pathSchema = z
   .string()
   .refine(
@@ -120,8 +122,9 @@ const keysSchema = z.strictObject({
   epoch: z.iso
     .datetime({ offset: true, error: 'expected a time such as 2026-01-01T00:00:00Z' })
     .transform((text) => Math.floor(Date.parse(text) / 1000)),
-  packages: z.array(packageSchema),
-  kernel: packageSchema.optional(),
+  packages: z.array(packageEntrySchema),
+  debconf: debconfSchema.default(''),
+  kernel: packageNameSchema.optional(),
   modules: z.union([z.literal('all'), z.array(z.enum(classNames))], { error: moduleClassError }),
   nic_firmware: z.boolean('expected true or false').optional(),
   exclude: z.array(z.string().startsWith('/', 'expected a pattern that starts with /')).default([]),
@@ -163,7 +166,7 @@ function moduleClassError({ input }: { readonly input?: unknown }): string {
 }
 
 export function isPackageName(text: string): boolean {
-  return packageSchema.safeParse(text).success;
+  return packageNameSchema.safeParse(text).success;
 }
 
 /** Lists the built-in recipes, sorted. */
@@ -301,10 +304,11 @@ function readKeys(text: string, path: string, derivedPaths: readonly string[]): 
     const hasFrom = typeof value === 'object' && value !== null && 'from' in value;
     const parsed = (hasFrom ? derivedRecipeSchema : keysSchema).safeParse(value, { error: describeZodIssue });
     if (!parsed.success) return { issues: toValidationIssues(parsed.error.issues, keysAt) };
-    const { from, keyring, files, repositories, scripts, ...written } = parsed.data;
+    const { from, keyring, packages = [], files, repositories, scripts, ...written } = parsed.data;
     const own = {
       ...written,
       ...(keyring === undefined ? {} : { keyring: resolve(dirname(path), keyring) }),
+      packages: packages.map((entry) => (isDebFile(entry) ? debFile(entry, path) : entry)),
       files: Object.entries(files).map(([at, file]) => recipeFile(at, file, path)),
       repositories: Object.entries(repositories).map(([name, { key, ...repository }]) => ({
         ...repository,
@@ -332,12 +336,14 @@ function readKeys(text: string, path: string, derivedPaths: readonly string[]): 
 
 /** Merges lists and files; other keys of `own` override those of `below`. */
 function mergeRecipes(below: Keys, own: Loaded & Omit<z.output<typeof derivedRecipeSchema>, keyof Loaded>): Keys {
-  const both = (key: 'packages' | 'components' | 'exclude' | 'translations') => ({
+  const both = (key: 'components' | 'exclude' | 'translations') => ({
     [key]: [...new Set([...below[key], ...(own[key] ?? [])])],
   });
-  const lists = { ...both('packages'), ...both('components'), ...both('exclude'), ...both('translations') };
+  const lists = { ...both('components'), ...both('exclude'), ...both('translations') };
   const repositories = new Map([...below.repositories, ...own.repositories].map((each) => [each.name, each]));
   return Object.assign({}, below, own, lists, {
+    packages: latestEntries([...below.packages, ...(own.packages ?? [])]),
+    debconf: [below.debconf, own.debconf].filter((text) => text !== '').join('\n'),
     files: mergeFiles(below.files, own.files),
     repositories: [...repositories.values()],
     scripts: [...below.scripts, ...own.scripts],
@@ -357,6 +363,7 @@ function validateBusyboxRecipe(keys: Keys): readonly ValidationIssue[] {
     ...(keys.scripts.length > 0
       ? [{ path: ['scripts'], message: 'base: busybox runs no scripts; use farm image exec' }]
       : []),
+    ...(keys.debconf === '' ? [] : [{ path: ['debconf'], message: 'packages on base: busybox ask no questions' }]),
     ...settings.map((key) => ({ path: [key], message: `base: busybox has no ${key} to set` })),
   ];
 }
@@ -375,6 +382,16 @@ function recipeFile(at: string, file: z.infer<typeof fileSchema>, recipe: string
   return { path, kind: 'file', content: readBeside(recipe, file.source, `the source of ${at}`, 'copied'), mode };
 }
 
+function debFile(entry: string, recipe: string): string {
+  const path = resolve(dirname(recipe), entry);
+  if (statSync(path, { throwIfNoEntry: false })?.isFile() === true) return path;
+  throw new FarmError(
+    'recipe.invalid',
+    `${recipe}: there is no file ${path}, which packages: names`,
+    'correct the recipe',
+  );
+}
+
 function repositoryKey(name: string, file: string, recipe: string): Buffer {
   const key = decodePublicKeys(readBeside(recipe, file, `the key of ${name}`));
   if (key !== undefined) return key;
@@ -388,6 +405,7 @@ function repositoryKey(name: string, file: string, recipe: string): Buffer {
 /** Returns what is probably a mistake in the recipe's files and scripts, but may be meant. */
 export function recipeWarnings({ files, scripts }: Pick<Recipe, 'files' | 'scripts'>): readonly string[] {
   return [
+    ...aptFileWarnings(files),
     ...files.flatMap((file) => {
       const problem = file.kind === 'file' ? shebangProblem(file.content) : undefined;
       return problem === undefined ? [] : [`/${file.path} of the recipe cannot run: ${problem}`];

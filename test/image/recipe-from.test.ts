@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, 
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { filesForScripts } from '../../src/image/build/hooks.ts';
+import { filesForHooks } from '../../src/image/build/hooks.ts';
 import { resolveLocale, translationPackages } from '../../src/image/locale.ts';
 import { loadRecipe, type Recipe } from '../../src/image/recipe.ts';
 import { recipeIn, writeOwnRecipe } from '../../src/image-store/own-recipes.ts';
@@ -142,7 +142,7 @@ describe('repositories and scripts', () => {
   it("get no file in place of the host's mounted /dev/shm, which would be emptied", () => {
     const files = '{ /dev/shm: { content: a }, /devel: { content: b } }';
     const recipe = loadRecipe(write('own.yaml', `from: debian-13\nscripts: [run: ls]\nfiles: ${files}\n`));
-    expect(filesForScripts(recipe).flatMap(({ path }) => (path.startsWith('dev') ? [path] : []))).toEqual(['devel']);
+    expect(filesForHooks(recipe).flatMap(({ path }) => (path.startsWith('dev') ? [path] : []))).toEqual(['devel']);
   });
 
   it('follow those of the parent, whose repository of the same name is replaced', () => {

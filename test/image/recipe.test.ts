@@ -65,6 +65,7 @@ files:
       components: [],
       epoch: 1_767_225_600,
       packages: ['systemd-sysv'],
+      debconf: '',
       kernel: 'linux-image-amd64',
       modules: ['ethernet', 'nfs'],
       exclude: [],

@@ -1,6 +1,6 @@
 // Builds real images with a vendor's repository, a DKMS driver and scripts. Needs root and a Debian mirror.
 import { execFile } from 'node:child_process';
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -8,7 +8,9 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { unpackInitramfs } from '../../src/image/boot/initramfs-compression.ts';
 import { releaseInKernel } from '../../src/image/boot/root-kernel.ts';
 import { cpioFile } from '../../src/image/formats/cpio.ts';
+import { readManifest } from '../../src/image/manifest.ts';
 import { top } from '../support/farm-under-test.ts';
+import { makePackage } from '../support/tiny-packages.ts';
 import { serveVendorRepository, type VendorRepository } from '../support/vendor-repository.ts';
 
 const timeoutMs = 3_600_000;
@@ -93,6 +95,71 @@ scripts:
   });
 });
 
+/** Makes a package that asks a question, and adds its vendor's repository unless its file in /etc/default forbids that. */
+function editorPackage(): string {
+  const source = `deb [signed-by=/usr/share/keyrings/editor.gpg] ${vendor.url} ./`;
+  const files = {
+    'DEBIAN/conffiles': '/etc/default/editor\n',
+    'DEBIAN/templates': 'Template: editor/licence\nType: boolean\nDefault: false\nDescription: Accept?\n',
+    'DEBIAN/postinst': `#!/bin/sh -e
+. /usr/share/debconf/confmodule
+db_get editor/licence
+echo "$RET" >/opt/accepted
+. /etc/default/editor
+[ "$add_source" = false ] || echo '${source}' >/etc/apt/sources.list.d/editor.list
+`,
+    'etc/default/editor': 'add_source=true\n',
+  };
+  return makePackage(directory, { name: 'editor', fields: 'Depends: debconf, nano | ed', files }).path;
+}
+
+describe('an image whose recipe controls apt', { timeout: timeoutMs }, () => {
+  const path = (name: string) => join(directory, 'images/office/current', name);
+  let packages: Record<string, string>;
+
+  beforeAll(async () => {
+    const closed = vendor.url.replace('://', '://anna:hunter2@');
+    const recipe = `from: debian-13
+repositories: { vendor: { url: "${closed}", suite: ./, key: vendor.asc } }
+packages: [${editorPackage()}, libc6:i386, nbdkit-, tzdata-, mawk=1.*]
+debconf: |
+  editor editor/licence boolean true
+  editor editor/lisense boolean true
+files:
+  /etc/default/editor: { content: "add_source=false\\n" }
+  /etc/apt/preferences.d/site: { content: "Package: nano\\nPin: version *\\nPin-Priority: -1\\n" }
+`;
+    writeFileSync(join(directory, 'office.yaml'), recipe);
+    const { stderr } = await promisify(execFile)(join(top, 'bin/farm'), ['image', 'build', 'office'], {
+      cwd: directory,
+    });
+    expect(stderr.match(/^warning: .*/gm)).toEqual([
+      expect.stringContaining('answers editor/lisense, which no package'),
+    ]);
+    packages = { ...readManifest(path(''))?.packages };
+  }, timeoutMs);
+
+  it('has the packages that it asks for, and not those that it leaves out', () => {
+    expect(Object.keys(packages)).toEqual(expect.arrayContaining(['editor', 'ed', 'libc6', 'libc6:i386']));
+    expect(Object.keys(packages).filter((name) => /^(nbdkit|tzdata|nano)$/.test(name))).toEqual([]);
+  });
+
+  it('has given the package its answer and its settings', () => {
+    expect(readFileSync(path('root/opt/accepted'), 'utf8')).toBe('true\n');
+    expect(readdirSync(path('root/etc/apt/sources.list.d'))).toEqual(['vendor.sources']);
+  });
+
+  it("has neither the password nor the build's own pins", async () => {
+    const search = promisify(execFile)('grep', [
+      '-rl',
+      'hunter2',
+      ...['root/etc', 'root/var', 'manifest.json'].map(path),
+    ]);
+    await expect(search).rejects.toMatchObject({ code: 1 });
+    expect(readdirSync(path('root/etc/apt/preferences.d'))).toEqual(['site']);
+  });
+});
+
 describe('a failed build', { timeout: timeoutMs }, () => {
   const small = 'suite: trixie\nepoch: 2026-01-01T00:00:00Z\nmodules: [nfs]\nkernel: linux-image-cloud-amd64\n';
 
@@ -103,8 +170,22 @@ describe('a failed build', { timeout: timeoutMs }, () => {
       'packages: [kmod]\nscripts: [run: ls /absent; true]',
       /script 1 of bad.yaml failed:\n.*absent.*\n.*exited with 2/,
     ],
+    [
+      'two files for one repository',
+      'packages: [kmod, EDITOR]\nfiles: { /etc/default/editor: { content: add_source=yes } }',
+      /editor.list and \S+vendor.sources name the repository http/,
+    ],
+    [
+      'what a script has left broken',
+      'packages: [kmod]\nfiles: { /tmp/e.deb: { source: EDITOR } }\nscripts: [run: dpkg --unpack /tmp/e.deb]',
+      /apt would not work in the image:.*editor : Depends: nano /s,
+    ],
+    ['the entry for an essential package', 'packages: [bash-]', /leaves out bash, which is essential/],
   ])('quotes %s', async (_who, keys, message) => {
-    await expect(build('bad', small + keys)).rejects.toMatchObject({ code: 2, stderr: expect.stringMatching(message) });
+    await expect(build('bad', small + keys.replace('EDITOR', editorPackage))).rejects.toMatchObject({
+      code: 2,
+      stderr: expect.stringMatching(message),
+    });
     expect(existsSync(join(directory, 'images/bad/current'))).toBe(false);
   });
 });

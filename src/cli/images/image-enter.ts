@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { Command } from 'commander';
 import { FarmError } from '../../base/errors.ts';
 import { imagesDirectory } from '../../config/directory.ts';
+import { aptPasswords } from '../../image/apt/passwords.ts';
 import { aptProxyConfig } from '../../image/apt/proxy.ts';
 import { readSources } from '../../image/apt/sources.ts';
 import { parseBind } from '../../image/build/binds.ts';
@@ -79,12 +80,13 @@ async function enter(farm: string, reference: string, argv: readonly string[], o
     const signingKey =
       options.discard === true ? undefined : await prepareCommit(image, from, join(farm, imageKeyFile));
     const inside = openChroot(image, directory, from.manifest.kernel.release, join(building, 'inside'));
-    const proxyConfig = await aptProxyConfig({
+    const asked = {
       urls: readSources(join(directory, 'root')).map(({ url }) => url),
-      onWarning: (message) => printNote(`warning: ${message}`),
+      onWarning: (message: string) => printNote(`warning: ${message}`),
       signal: interrupts.signal,
-    });
-    lendAptConfig(inside, proxyConfig);
+    };
+    const proxyConfig = await aptProxyConfig(asked);
+    lendAptConfig(inside, proxyConfig, await aptPasswords(asked, proxyConfig));
     const status = await runInChroot(inside, argv, binds, interrupts.signal);
     process.exitCode = status;
     if (options.discard === true || !hasChanges(inside)) {

@@ -1,21 +1,12 @@
 // Passes the proxy settings of the server's apt (apt-transport-http(1)) to the apt of a build or of an image, which
 // does not read the server's configuration. They are copied as they are, so apt applies its own precedence: a host's
 // entry, a detected proxy, the general entry, and then the environment.
-import { printable } from '../../base/printable.ts';
-import { isInstalled, ProgramError, run } from '../../base/processes.ts';
-
-export interface ProxyOptions {
-  /** The repositories that apt will use. */
-  readonly urls: readonly string[];
-  readonly onWarning: (message: string) => void;
-  readonly signal: AbortSignal;
-}
+import { type AskOptions, askApt } from './ask-apt.ts';
 
 const proxyKey = /^(?:Binary::apt(?:-get)?::)?Acquire::https?::Proxy(?:::.+)?$/i;
 
 /** Returns lines for apt.conf(5), which may contain a password. The text is empty if apt has no proxy. */
-export async function aptProxyConfig(options: ProxyOptions): Promise<string> {
-  if (!isInstalled('apt-config')) return '';
+export async function aptProxyConfig(options: AskOptions): Promise<string> {
   const dump = await askApt('apt-config', ['dump', '--no-empty', '--format', '%f %v%n'], options);
   const all = [...dump.matchAll(/^(\S+) (.*)$/gm)].map(([, key = '', value = '']) => [key, value] as const);
   const keys = all.map(([key]) => key.toLowerCase());
@@ -28,7 +19,7 @@ export async function aptProxyConfig(options: ProxyOptions): Promise<string> {
  * repository also serves hosts that are not known yet, such as the target of a redirect. `keys` are those that are
  * set, in lower case.
  */
-async function detectProxies(keys: readonly string[], options: ProxyOptions): Promise<[string, string][]> {
+async function detectProxies(keys: readonly string[], options: AskOptions): Promise<[string, string][]> {
   const settings = new Map<string, string>();
   const urls = options.urls.filter((url) => URL.canParse(url)).map((url) => new URL(url));
   for (const { protocol, hostname, origin, pathname } of new Map(urls.map((url) => [url.origin, url])).values()) {
@@ -46,25 +37,8 @@ async function detectProxies(keys: readonly string[], options: ProxyOptions): Pr
   return [...settings];
 }
 
-/** The download may well work without a proxy, so a failure is only a warning. */
-async function askApt(program: string, args: readonly string[], { onWarning, signal }: ProxyOptions): Promise<string> {
-  try {
-    return String(await run(program, args, { env: { ...process.env, LC_ALL: 'C' }, signal }));
-  } catch (error) {
-    signal.throwIfAborted();
-    if (!(error instanceof ProgramError)) throw error;
-    onWarning(`this server's apt cannot tell its proxy: ${printable(withoutPasswords(error.stderr.join(' ')))}`);
-    return '';
-  }
-}
-
 /** Returns those variables of this process's environment by which apt chooses a proxy. */
 export function proxyVariables(): NodeJS.ProcessEnv {
   const names = ['http_proxy', 'https_proxy', 'no_proxy'];
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => names.includes(name)));
-}
-
-/** Hides the user and password of each URL in a program's output. */
-export function withoutPasswords(text: string): string {
-  return text.replace(/:\/\/[^\s/]*@/g, '://***@');
 }

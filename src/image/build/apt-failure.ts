@@ -18,6 +18,13 @@ export function aptFailure(lines: readonly string[], suite: string, hasProxy = f
       'correct the name under packages: in the recipe; apt-cache search WORD finds packages; a non-free one also needs its component under components:';
     return new FarmError('program.failed', `${suite} has no package ${unknown.join(', ')}`, hint);
   }
+  const [unparsed] = found(/^E: (?:Syntax error|Invalid record in the preferences file) .*(\/etc\/apt\/.*)/);
+  if (unparsed !== undefined)
+    return new FarmError(
+      'program.failed',
+      `apt cannot read ${unparsed}`,
+      'correct that file under files: in the recipe',
+    );
   const [unsigned] = found(/^E: The repository '(.*)' is not signed/);
   const reasons = found(/^W: (?:GPG error|OpenPGP signature verification failed): .*?Release: (.*)/);
   const [unfetched] = found(/^E: Failed to fetch (\S+) +(.*)/);
@@ -58,6 +65,12 @@ export function aptFailure(lines: readonly string[], suite: string, hasProxy = f
 
 /** Returns a hint if the mirror has answered, so that the network is not the cause. */
 function reachedMirrorHint(failure: string): string | undefined {
+  const [, origin] = /^(\w+:\/\/[^/]+)\S*: 401 /.exec(failure) ?? [];
+  if (origin !== undefined)
+    return (
+      `it needs a password, or another one: write the line "machine ${origin} login USER password PASSWORD" into a ` +
+      'file /etc/apt/auth.conf.d/NAME.conf of this server, which the user who builds can read'
+    );
   if (/certificate verif/i.test(failure))
     return (
       "add the mirror's CA to those of this server (update-ca-certificates), and check the certificate's name and " +
@@ -65,7 +78,7 @@ function reachedMirrorHint(failure: string): string | undefined {
     );
   if (/Release(\.gpg)?: /.test(failure) || !/: (404 |Hash Sum mismatch|File has unexpected size)/.test(failure))
     return undefined;
-  return `the mirror is incomplete, or is being updated: copy it again, with the architectures amd64 and all ${seeOffline}`;
+  return `the mirror is incomplete, or is being updated: copy it again, with the architectures ${/[-_]i386\b/.test(failure) ? 'amd64, i386' : 'amd64'} and all ${seeOffline}`;
 }
 
 /** Names the keys that replace or omit the archives of updates and security fixes, if `text` mentions one of them. */

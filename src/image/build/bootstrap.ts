@@ -7,24 +7,33 @@ import { tmpdir } from 'node:os';
 import type { Readable } from 'node:stream';
 import { FarmError } from '../../base/errors.ts';
 import { canBuildImages, makeImageCommand } from '../../base/installed/packages.ts';
+import { printable } from '../../base/printable.ts';
 import { isInstalled, run } from '../../base/processes.ts';
 import type { AccountId } from '../account-ids.ts';
+import { withoutPasswords } from '../apt/ask-apt.ts';
 import { hostMirror } from '../apt/host-mirror.ts';
-import { aptProxyConfig, withoutPasswords } from '../apt/proxy.ts';
+import { aptPasswords, withoutLogin } from '../apt/passwords.ts';
+import { aptProxyConfig } from '../apt/proxy.ts';
+import { setsRecommends } from '../apt/recipe-settings.ts';
 import { isDiskFullMessage, isSystemError } from '../failure.ts';
 import { archivesOf, distributions, sourceLines } from '../mirror.ts';
 import type { Recipe } from '../recipe.ts';
 import { aptFailure } from './apt-failure.ts';
 import { type BuildMode, rootNamespaces } from './build-mode.ts';
 import { hookFailure, isReportLine } from './hook-failure.ts';
-import { prepareHooks } from './hooks.ts';
+import { type AptSettings, prepareHooks } from './hooks.ts';
 import { withoutInitrd } from './kernel-tools.ts';
 import { localeArguments } from './locale-arguments.ts';
+import { packageFailure } from './package-failure.ts';
+import { minbasePattern, planPackages } from './package-plan.ts';
 import { killStrayProcesses } from './stray-processes.ts';
 
 /** mmdebstrap output that does not indicate progress. */
 const uninteresting =
   /tempdir|signed-by|chosen format|chroot architecture|running (--\w+-|special )hook|^(done|success)/;
+
+/** Begins a line with which a hook warns the user. */
+const warningPrefix = 'farm-warning: ';
 
 interface BootstrapOptions {
   readonly mode: BuildMode;
@@ -63,13 +72,12 @@ export async function bootstrap<T>(
   if (recipe.base === 'busybox') await run('depmod', ['--version'], { signal: options.signal });
   const { mode } = options;
   const isRoot = mode !== 'unshare';
-  const mirror = recipe.mirror ?? hostMirror(recipe.distribution);
-  const urls = new Set([...archivesOf(recipe, mirror), ...recipe.repositories].map(({ url }) => url));
   if (recipe.acceptsExpired)
     options.onWarning('the recipe has accept_expired: true, so the packages may be old and lack security fixes');
-  const proxyConfig = await aptProxyConfig({ ...options, urls: [...urls] });
-  const hooks = prepareHooks(recipe, { mirror, proxyConfig }, options.ids, options.temporaryDirectory);
-  const args = bootstrapArguments(recipe, mirror, mode, hooks);
+  const settings = await aptSettings(recipe, options);
+  const withoutSecrets = withoutLogins(recipe);
+  const hooks = prepareHooks(withoutSecrets, settings, options.ids, options.temporaryDirectory);
+  const args = bootstrapArguments(withoutSecrets, settings, mode, hooks);
   const temporary = isRoot ? { TMPDIR: options.temporaryDirectory } : {};
   options.signal.throwIfAborted();
   // As root, an interrupted mmdebstrap leaks mounts of /dev/shm, /sys and others, so give it private namespaces
@@ -107,11 +115,12 @@ export async function bootstrap<T>(
     for (const line of lines.map(withoutPasswords)) {
       const note = /^I: (.*)/.exec(line)?.[1];
       isFull ||= isDiskFullMessage(line); // appears long before the lines we retain
-      if (isReportLine(line)) reportLines.push(line);
+      if (line.startsWith(warningPrefix)) options.onWarning(printable(line.slice(warningPrefix.length)));
+      else if (isReportLine(line)) reportLines.push(line);
       else if (note === undefined) stderrLines.push(line);
       else if (!uninteresting.test(note)) options.onProgress(note);
     }
-    stderrLines.splice(0, Math.max(0, stderrLines.length - quotedLines));
+    stderrLines.splice(0, Math.max(0, stderrLines.length - keptLines));
   });
   const ended = new Promise<string>((resolve, reject) => {
     child.once('error', reject);
@@ -133,7 +142,8 @@ export async function bootstrap<T>(
     if (isFull) throw failure(args, status.value, [...stderrLines, 'No space left on device']);
     throw (
       hookFailure(reportLines, recipe) ??
-      aptFailure(stderrLines, recipe.suite, proxyConfig !== '') ??
+      packageFailure(stderrLines, settings.plan) ??
+      aptFailure(stderrLines, recipe.suite, settings.proxyConfig !== '') ??
       failure(args, status.value, stderrLines)
     );
   }
@@ -141,12 +151,30 @@ export async function bootstrap<T>(
   return result.value;
 }
 
+async function aptSettings(recipe: Recipe, options: BootstrapOptions): Promise<AptSettings> {
+  const plan = await planPackages(recipe.packages, options.signal);
+  const mirror = recipe.mirror ?? hostMirror(recipe.distribution);
+  const urls = [...new Set([...archivesOf(recipe, mirror), ...recipe.repositories].map(({ url }) => url))];
+  const proxyConfig = await aptProxyConfig({ ...options, urls });
+  const passwords = await aptPasswords({ ...options, urls }, proxyConfig);
+  return { mirror: withoutLogin(mirror), proxyConfig, passwords, plan };
+}
+
+/** These addresses become the image's sources, and arguments that ps(1) shows. */
+function withoutLogins(recipe: Recipe): Recipe {
+  const [mirror, updates, security] = [recipe.mirror, recipe.updates, recipe.security].map(
+    (url) => url && withoutLogin(url),
+  );
+  const repositories = recipe.repositories.map((each) => ({ ...each, url: withoutLogin(each.url) }));
+  return { ...recipe, mirror, updates, security, repositories };
+}
+
 function failure(args: readonly string[], status: string, stderrLines: readonly string[]): FarmError {
   const call = args.filter((arg) => !/^--\w+-hook=/.test(arg)).join(' ');
   return new FarmError(
     'program.failed',
-    `mmdebstrap exited with ${status}:\n  ${stderrLines.join('\n  ')}`,
-    `the call was: mmdebstrap ${withoutPasswords(call)}`,
+    `mmdebstrap exited with ${status}:\n  ${stderrLines.slice(-quotedLines).join('\n  ')}`,
+    `the call was: mmdebstrap ${call}`,
   );
 }
 
@@ -163,19 +191,28 @@ function hasFreeSpace(directory: string): boolean {
 /** Trailing stderr lines quoted on failure. */
 const quotedLines = 20;
 
-function bootstrapArguments(recipe: Recipe, mirror: string, mode: BuildMode, hooks: readonly string[]): string[] {
+/** Trailing stderr lines that are searched for the cause. */
+const keptLines = 200;
+
+function bootstrapArguments(
+  recipe: Recipe,
+  { mirror, plan }: AptSettings,
+  mode: BuildMode,
+  hooks: readonly string[],
+): string[] {
   const { base, suite } = recipe;
   // The image's own apt needs certificates to read such a repository later.
   const needsTls = base === 'packages' && recipe.repositories.some(({ url }) => url.startsWith('https:'));
   return [
     ...(mode === 'chroot' ? ['--mode=root', '--skip=chroot/mount'] : [`--mode=${mode}`]),
-    `--variant=${base === 'busybox' ? 'extract' : 'minbase'}`,
+    ...variantArguments(recipe, plan.leftOut),
     '--format=tar',
-    '--architectures=amd64',
+    `--architectures=${plan.architectures.join(',')}`,
     `--keyring=${keyringOf(recipe)}`,
-    ...(recipe.packages.length === 0 ? [] : [`--include=${recipe.packages.join(',')}`]),
-    ...(needsTls ? ['--include=ca-certificates'] : []),
-    '--aptopt=APT::Install-Recommends "false"',
+    ...(plan.install.length === 0 ? [] : [`--include=${plan.install.join(',')}`]),
+    ...(needsTls && !plan.leftOut.includes('ca-certificates') ? ['--include=ca-certificates'] : []),
+    // The file of this option would win over the recipe's.
+    ...(setsRecommends(recipe.files) ? [] : ['--aptopt=APT::Install-Recommends "false"']),
     // Interrupted builds are discarded, so dpkg need not sync.
     ...(base === 'packages' ? ['--dpkgopt=force-unsafe-io'] : []),
     ...recipe.exclude.map((pattern) => `--dpkgopt=path-exclude=${pattern}`),
@@ -187,6 +224,13 @@ function bootstrapArguments(recipe: Recipe, mirror: string, mode: BuildMode, hoo
     '-',
     ...sourceLines(recipe, mirror),
   ];
+}
+
+/** `minbase` fails if one of its packages has a negative pin. */
+function variantArguments({ base, suite }: Recipe, leftOut: readonly string[]): readonly string[] {
+  if (base === 'busybox') return ['--variant=extract'];
+  if (leftOut.length === 0) return ['--variant=minbase'];
+  return ['--variant=essential', `--include=${minbasePattern(suite, leftOut)}`];
 }
 
 /** Returns the keyring path. Throws `image.keyring` if it is missing, which is clearer than apt's signature errors. */

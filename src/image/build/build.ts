@@ -31,7 +31,7 @@ import { type BuildMode, chooseBuildMode } from './build-mode.ts';
 import { withContentTime } from './content-time.ts';
 import { finalizeImage } from './finalize.ts';
 import { dropFontCaches } from './font-caches.ts';
-import { filesForScripts, hostFiles, stagingDirectoryName } from './hooks.ts';
+import { filesForHooks, hostFiles, stagingDirectoryName } from './hooks.ts';
 import { programsWithCapabilities } from './nfs-limitations.ts';
 
 export interface BuildOptions extends NodeSources {
@@ -197,7 +197,7 @@ async function makeRoot(
       signal,
     );
   await addRuntime(root, runtime);
-  const present = new Set(filesForScripts(recipe));
+  const present = new Set(filesForHooks(recipe));
   const files = recipe.files.filter((file) => !present.has(file));
   await addRecipeFiles(files, recipe.epoch, root);
   const added = new Set(files.map(({ path }) => path));
@@ -310,7 +310,8 @@ export function installedPackages(building: string): Record<string, string> {
   for (const paragraph of readFileSync(join(building, 'root/var/lib/dpkg/status'), 'utf8').split('\n\n')) {
     const field = (name: string): string | undefined => new RegExp(`^${name}: (.*)$`, 'm').exec(paragraph)?.[1];
     const name = field('Package');
-    if (name !== undefined && field('Status')?.endsWith(' installed') === true) packages[name] = field('Version') ?? '';
+    if (name === undefined || field('Status')?.endsWith(' installed') !== true) continue;
+    packages[field('Architecture') === 'i386' ? `${name}:i386` : name] = field('Version') ?? '';
   }
   return packages;
 }

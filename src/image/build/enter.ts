@@ -68,9 +68,15 @@ export function openChroot(image: string, versionDirectory: string, release: str
   return { image, release, versionDirectory, work };
 }
 
-/** Gives the image's apt these lines of apt.conf. They are on a tmpfs there, and the image's own settings win. */
-export function lendAptConfig({ work }: ImageChroot, config: string): void {
-  if (config !== '') writeFileSync(join(work, 'tools', aptConfigName), config);
+/**
+ * Gives the image's apt these lines of apt.conf and of auth.conf. They are on a tmpfs there, and the image's own
+ * settings win.
+ */
+export function lendAptConfig({ work, versionDirectory }: ImageChroot, config: string, passwords: string): void {
+  const lendsPasswords = passwords !== '' && !existsSync(join(versionDirectory, 'root/etc/apt/auth.conf'));
+  if (lendsPasswords) writeFileSync(join(work, 'tools/auth.conf'), passwords);
+  const lines = config + (lendsPasswords ? 'Dir::Etc::netrc "/run/farm-tools/auth.conf";\n' : '');
+  if (lines !== '') writeFileSync(join(work, 'tools', aptConfigName), lines);
 }
 
 /** Throws `image.privilege` for any user but root. */

@@ -46,9 +46,46 @@ export function hookFailure(reportLines: readonly string[], { suite, kernel }: R
         `${subject} failed:${output}`,
         'correct the script; to try its commands, run farm image shell --discard on a built image',
       );
+    case 'version':
+      return versionGone(words);
+    case 'essential':
+      return new FarmError(
+        'image.packages',
+        `the recipe leaves out ${subject}, which is essential: all other packages may rely on it`,
+        `remove ${subject}- from packages:; to omit some of its files, use exclude:`,
+      );
+    case 'debconf':
+      return new FarmError('image.packages', `debconf takes no answers:${output}`, 'correct debconf: in the recipe');
+    case 'sources':
+      return conflictingSources(words);
+    case 'apt':
+      return new FarmError(
+        'image.apt',
+        `apt would not work in the image:${output}`,
+        "correct the recipe's scripts, or its files in /etc/apt; a .deb file belongs under packages:, where it gets its dependencies",
+      );
     default:
       return undefined;
   }
+}
+
+/** `place` is `packages`, or the file that has the pin. */
+function versionGone([name, wanted, place, ...versions]: readonly string[]): FarmError {
+  const isPin = place !== 'packages';
+  const source = isPin ? `${place} of the recipe pins ${name} to` : `packages: in the recipe asks for ${name}`;
+  return new FarmError(
+    'image.packages',
+    `${source} ${wanted}, but the archives have only ${versions.join(', ')}`,
+    `write one of these versions, or name a .deb file of ${wanted} under packages:`,
+  );
+}
+
+function conflictingSources([option, url, ...files]: readonly string[]): FarmError {
+  return new FarmError(
+    'image.apt',
+    `apt would not work in the image: ${files.join(' and ')} name the repository ${url} with different values of ${option}`,
+    'if a package has added one of these files, empty it under files: in the recipe, with { content: "" }',
+  );
 }
 
 const kernelPrefix = 'linux-image-';

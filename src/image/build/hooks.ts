@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { perlProgram } from '../../base/perl/perl.ts';
 import { quoted, shellProgram } from '../../base/shell.ts';
 import { type AccountId, formatIds } from '../account-ids.ts';
+import { aptSettingsOf, earlyFilesOf, versionPinsOf } from '../apt/recipe-settings.ts';
 import { nicFirmwarePackages, nicFirmwarePatterns } from '../boot/firmware-packages.ts';
 import { loaderPackages } from '../boot/loader-packages.ts';
 import { tarEnd, tarHead, tarPadding } from '../formats/tar.ts';
@@ -14,14 +15,19 @@ import type { RecipeFile } from '../recipe-file.ts';
 import { sourcesFile } from '../repositories.ts';
 import { kernelTools } from './kernel-tools.ts';
 import { localeProgram } from './locale-arguments.ts';
+import { chosenPriority, minbasePattern, type PackagePlan } from './package-plan.ts';
 import accountTool from './scripts/account-tool.sh' with { type: 'text' };
 import addFiles from './scripts/add-files.sh' with { type: 'text' };
+import addSettings from './scripts/add-settings.sh' with { type: 'text' };
+import checkApt from './scripts/check-apt.sh' with { type: 'text' };
 import checkKernel from './scripts/check-kernel.sh' with { type: 'text' };
+import chooseVersions from './scripts/choose-versions.sh' with { type: 'text' };
 import dkmsErrors from './scripts/dkms-errors.sh' with { type: 'text' };
 import finishRoot from './scripts/finish-root.sh' with { type: 'text' };
 import hookLibrary from './scripts/hook-library.sh' with { type: 'text' };
 import keepIds from './scripts/keep-ids.pl' with { type: 'text' };
 import mergeUsr from './scripts/merge-usr.sh' with { type: 'text' };
+import offerDebs from './scripts/offer-debs.sh' with { type: 'text' };
 import prepareRoot from './scripts/prepare-root.sh' with { type: 'text' };
 import runScript from './scripts/run-script.sh' with { type: 'text' };
 import unpackFirmware from './scripts/unpack-firmware.sh' with { type: 'text' };
@@ -34,23 +40,29 @@ import watchAccounts from './scripts/watch-accounts.sh' with { type: 'text' };
  */
 export const stagingDirectoryName = '.farm-build';
 
-/** Its name comes early, so that a recipe's own settings win. */
-const proxyConfigPath = 'etc/apt/apt.conf.d/00farm-proxy';
+/** The files that steer only the build's apt. Their names come early: the last setting wins, and the first pin. */
+const buildFiles = {
+  proxy: 'etc/apt/apt.conf.d/00farm-proxy',
+  passwords: 'etc/apt/auth.conf.d/00farm-build.conf',
+  pins: 'etc/apt/preferences.d/00farm-build',
+  debs: 'etc/apt/sources.list.d/00farm-build.sources',
+} as const;
 
-/** Files from the build host, which are left out of the image. A node gets its own from the overlays. */
-export const hostFiles: ReadonlySet<string> = new Set(['etc/hostname', 'etc/resolv.conf', proxyConfigPath]);
+/** Files of the build and its host, which are left out of the image. A node gets the first two from the overlays. */
+export const hostFiles: ReadonlySet<string> = new Set([
+  'etc/hostname',
+  'etc/resolv.conf',
+  ...Object.values(buildFiles),
+]);
 
-/**
- * A proxy's password may be in apt_auth.conf(5). With absolute paths, the server's apt reads the server's files, and
- * an apt inside the root reads the root's.
- */
-const authConfig = 'Dir::Etc::netrc "/etc/apt/auth.conf";\nDir::Etc::netrcparts "/etc/apt/auth.conf.d";\n';
-
-/** The settings that a build takes from the server's apt. */
-interface AptSettings {
+/** What a build's apt gets besides the recipe's files. */
+export interface AptSettings {
   readonly mirror: string;
   /** Lines of apt.conf, or none. */
   readonly proxyConfig: string;
+  /** Lines of apt_auth.conf(5), or none. */
+  readonly passwords: string;
+  readonly plan: PackagePlan;
 }
 
 /** mmdebstrap mounts the host's directories here, which a file in their place would empty. */
@@ -64,22 +76,28 @@ interface Hook {
   readonly program: string;
 }
 
-/** Returns the recipe's files that are added during the bootstrap, so that its scripts can use and change them. */
-export function filesForScripts({ scripts, files }: Recipe): readonly RecipeFile[] {
-  return scripts.length === 0 ? [] : files.filter(({ path }) => !hostFiles.has(path) && !mountedPattern.test(path));
+/**
+ * Returns the recipe's files that are added after the packages, but during the bootstrap: all, so that its scripts can
+ * use and change them, or else those that check-apt.sh has to see.
+ */
+export function filesForHooks({ base, scripts, files }: Recipe): readonly RecipeFile[] {
+  if (base === 'busybox') return [];
+  const wanted = scripts.length === 0 ? files.filter(({ path }) => path.startsWith('etc/apt/')) : files;
+  return wanted.filter(({ path }) => !hostFiles.has(path) && !mountedPattern.test(path));
 }
 
 /** Writes the archive into the empty `directory`, and returns mmdebstrap's arguments. */
 export function prepareHooks(
   recipe: Recipe,
-  { mirror, proxyConfig }: AptSettings,
+  settings: AptSettings,
   ids: readonly AccountId[],
   directory: string,
 ): readonly string[] {
-  const hooks = hooksOf(recipe, mirror);
+  const hooks = hooksOf(recipe, settings);
   const files = [
     ...recipe.repositories.map((repository) => sourcesFile(repository, recipe.acceptsExpired)),
-    ...(proxyConfig === '' ? [] : [proxyFile(proxyConfig)]),
+    ...aptSettingsOf(recipe.files),
+    ...settingsFiles(settings),
     ...hooks.map(({ name, program }) => input(name, program)),
     ...Object.entries(kernelTools).map(([name, program]) => input(`tools/${name}`, program)),
     ...recipe.scripts.map(({ content }, index) => input(`script-${index}`, content)),
@@ -87,7 +105,9 @@ export function prepareHooks(
     input('recorded-ids', formatIds(ids)),
     input('keep-ids', perlProgram(keepIds, 'x64')),
     input('account-tool', `#!/bin/sh\n${shellProgram(accountTool, { inputs: `/${inputs}` })}`),
-    input('files.tar', Buffer.concat(tarOf(filesForScripts(recipe), recipe.epoch))),
+    input('debconf', recipe.debconf),
+    input('early-files.tar', Buffer.concat(tarOf(earlyFilesOf(recipe.files, recipe.locale), recipe.epoch))),
+    input('files.tar', Buffer.concat(tarOf(filesForHooks(recipe), recipe.epoch))),
   ];
   const archive = join(directory, 'inputs.tar');
   for (const part of tarOf(files, recipe.epoch)) appendFileSync(archive, part, { mode: 0o600 });
@@ -97,7 +117,7 @@ export function prepareHooks(
   ];
 }
 
-function hooksOf(recipe: Recipe, mirror: string): readonly Hook[] {
+function hooksOf(recipe: Recipe, { mirror, plan }: AptSettings): readonly Hook[] {
   const { base, kernel, scripts } = recipe;
   const loaders = loaderPackages(recipe.distribution).join(' ');
   const hook = (stage: Hook['stage'], name: string, source: string, variables = {}): Hook => ({
@@ -105,6 +125,15 @@ function hooksOf(recipe: Recipe, mirror: string): readonly Hook[] {
     name,
     program: shellProgram(source, { aside_name: stagingDirectoryName, kernel, ...variables }),
   });
+  const hasDebs = plan.repository.size > 0;
+  const hasSettings = recipe.debconf !== '' || earlyFilesOf(recipe.files, recipe.locale).length > 0;
+  const versionChoices = versionChoicesOf(recipe, plan);
+  const setupHooks = [
+    ...(hasDebs
+      ? [hook('setup', 'offer-debs', offerDebs, { directory: `${inputs}/debs`, sources: buildFiles.debs })]
+      : []),
+    ...(versionChoices === undefined ? [] : [hook('setup', 'choose-versions', chooseVersions, versionChoices)]),
+  ];
   // mmdebstrap runs no later hooks than those of `extract` if nothing is installed.
   const kernelHooks = [
     hook('extract', 'check-kernel', checkKernel),
@@ -120,22 +149,56 @@ function hooksOf(recipe: Recipe, mirror: string): readonly Hook[] {
       }),
     );
   }
-  if (base === 'busybox') return [hook('setup', 'merge-usr', mergeUsr), ...kernelHooks];
+  if (base === 'busybox') return [hook('setup', 'merge-usr', mergeUsr), ...setupHooks, ...kernelHooks];
   return [
+    ...setupHooks,
     ...kernelHooks,
     hook('essential', 'watch-accounts', hookLibrary + watchAccounts),
-    hook('essential', 'prepare-root', hookLibrary + prepareRoot, { packages: recipe.packages.join(' ') }),
+    ...(hasSettings ? [hook('essential', 'add-settings', hookLibrary + addSettings)] : []),
+    hook('essential', 'prepare-root', hookLibrary + prepareRoot, { packages: plan.install.join(' ') }),
+    // An apt inside the root cannot reach that repository by its path.
+    ...(hasDebs ? [hook('customize', 'withdraw-debs', `rm "$1/${buildFiles.debs}"`)] : []),
     hook('customize', 'locale', localeProgram(recipe)),
-    ...(scripts.length === 0 ? [] : [hook('customize', 'add-files', hookLibrary + addFiles)]),
+    ...(scripts.length + filesForHooks(recipe).length === 0
+      ? []
+      : [hook('customize', 'add-files', hookLibrary + addFiles)]),
     ...scripts.map(({ name }, index) =>
       hook('customize', `run-script-${index}`, hookLibrary + runScript, { name, file: `script-${index}` }),
     ),
+    hook('customize', 'check-apt', hookLibrary + checkApt),
     hook('customize', 'finish-root', hookLibrary + finishRoot),
   ];
 }
 
-function proxyFile(config: string): RecipeFile {
-  return { path: proxyConfigPath, kind: 'file', content: Buffer.from(config + authConfig), mode: 0o600 };
+/** Returns the variables of choose-versions.sh, or undefined if it would have nothing to do. */
+function versionChoicesOf({ base, suite, files }: Recipe, { install, leftOut, chosen }: PackagePlan) {
+  const pins = versionPinsOf(files).map(({ path, versions, packages }) =>
+    [path, versions.join(' '), packages.filter((name) => !chosen.includes(name)).join(' ')].join('|'),
+  );
+  if (pins.length + leftOut.length === 0 && !install.some((entry) => entry.includes('='))) return undefined;
+  return {
+    base,
+    packages: install.join(' '),
+    always: base === 'busybox' ? '' : `?narrow(?architecture(amd64),?essential) ${minbasePattern(suite, leftOut)}`,
+    left_out: leftOut.join(' '),
+    version_pins: pins.join('\n'),
+    pins_path: buildFiles.pins,
+    priority: String(chosenPriority),
+  };
+}
+
+/** The passwords are outside /etc, which a package such as etckeeper copies. */
+function settingsFiles({ proxyConfig, passwords, plan }: AptSettings): readonly RecipeFile[] {
+  const file = (path: string, text: string, mode: number): RecipeFile[] =>
+    text === '' ? [] : [{ path, kind: 'file', content: Buffer.from(text), mode }];
+  const link: RecipeFile = { path: buildFiles.passwords, kind: 'symlink', target: `../../../${inputs}/passwords` };
+  return [
+    ...file(buildFiles.proxy, proxyConfig, 0o600),
+    ...file(`${inputs}/passwords`, passwords, 0o600),
+    ...(passwords === '' ? [] : [link]),
+    ...file(buildFiles.pins, plan.pins, 0o644),
+    ...plan.repository.entries().map(([name, content]) => input(`debs/${name}`, content)),
+  ];
 }
 
 function input(name: string, content: string | Buffer): RecipeFile {

@@ -5,7 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { hostFiles, prepareHooks } from '../../../src/image/build/hooks.ts';
+import { planPackages } from '../../../src/image/build/package-plan.ts';
 import { parseRecipe } from '../../../src/image/recipe.ts';
+
+const plan = await planPackages([], new AbortController().signal);
 
 let top: string;
 beforeEach(() => {
@@ -14,7 +17,7 @@ beforeEach(() => {
 afterEach(() => rmSync(top, { recursive: true }));
 
 function hookArguments(recipe: string, proxyConfig = ''): string {
-  const settings = { mirror: 'http://mirror.test/debian', proxyConfig };
+  const settings = { mirror: 'http://mirror.test/debian', proxyConfig, passwords: '', plan };
   return prepareHooks(parseRecipe(recipe, join(top, 'own.yaml')), settings, [], top).join(' ');
 }
 

@@ -72,6 +72,7 @@ if on dev -t tmpfs -o nosuid,mode=0755 tmpfs root/dev; then
 fi
 
 install -D -t root/run/farm-tools tools/*
+[ ! -f tools/auth.conf ] || chmod 0600 root/run/farm-tools/auth.conf
 
 while [ "$1" != -- ]; do
   # The target may be inside another mount, which hides its mount point and can have links of its own.

@@ -12,6 +12,7 @@ printf '%s\n' mok_signing_key=/run/mok/mok.key mok_certificate=/run/mok/mok.pub 
   >"$root/etc/dkms/framework.conf.d/00-farm.conf"
 
 # If the packages cannot be installed, mmdebstrap says why in its next step.
+set -f
 # shellcheck disable=SC2086 # a list of packages
 apt_get --simulate install $packages 2>&1 | grep -q '^Inst dkms ' || exit 0
 install_headers
