@@ -6,7 +6,7 @@ import program from '../../../src/doctor/network/flow-control.pl' with { type: '
 import { readCounters } from '../../../src/doctor/network/flow-control.ts';
 
 it("a driver's counters are read with their names", () => {
-  const script = 'ip link add a index 40 type veth peer name b index 41; perl -e "$0" a';
+  const script = 'ip link add v0 index 40 type veth peer name v1 index 41; perl -e "$0" v0';
   const output = execFileSync('unshare', ['--net', 'sh', '-ec', script, perlProgram(program)], { encoding: 'utf8' });
   expect(output).toMatch(/^peer_ifindex 41\nrx_queue_0_\w+ 0\n/);
 });

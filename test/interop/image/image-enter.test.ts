@@ -227,6 +227,17 @@ describe('an installer in an image', () => {
     expect(paths(current()).filter((path) => path !== 'etc/copy')).toEqual(paths(first));
   });
 
+  it("gets those of the server's passwords that its apt needs, of which the image keeps nothing", () => {
+    const entry = 'machine http://proxy.test login anna password secret\n';
+    writeFileSync(join(source, 'auth.conf'), `machine other.test\nlogin bert\npassword his\n${entry}`);
+    const config = `Acquire::http::Proxy "http://proxy.test:3128"; Dir::Etc::netrc "${source}/auth.conf";`;
+    writeFileSync(join(source, 'apt.conf'), config);
+    const env = { APT_CONFIG: join(source, 'apt.conf') };
+    const script = 'cat "$(grep netrc "$APT_CONFIG" | cut -d \\" -f 2)"; echo new >/etc/copy';
+    expect(run(['image', 'exec', 'tiny', '--', 'sh', '-ec', script], { env }).stdout).toBe(entry);
+    expect(paths(current()).filter((path) => path !== 'etc/copy')).toEqual(paths(first));
+  });
+
   it('writes to a bind unless that is read-only', () => {
     expect(exec([`${source}:/mnt:ro`], 'rm /mnt/a').stderr).toContain('Read-only file system');
     expect(exec([`${source}:/mnt`], 'touch /mnt/b').stderr).toBe(`${busyboxNote}image tiny: nothing was changed\n`);
