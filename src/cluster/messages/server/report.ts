@@ -68,7 +68,10 @@ const readSeen = objectParser(() => ({ ...member, age: nonNegative, facts: readF
 /** A member as the reporting node sees it. The server builds its cluster view from these. */
 export type SeenMember = ReturnType<typeof readSeen>;
 
-/** Validates a report and drops unknown fields. Throws `WireError` `shape`. */
+/**
+ * Validates a report and drops unknown fields. Throws `WireError` `shape`. A refused report makes its node silent, so the
+ * fields that only jobs and the batch queue need are optional.
+ */
 export const readReport = objectParser(() => ({
   /** Host name. */
   name: textMatching(/^[a-zA-Z0-9][\w.-]{0,252}$/),
@@ -117,7 +120,7 @@ export const readReport = objectParser(() => ({
   missingMounts: optional(listOf(maxMissingMounts, textMatching(mountPointPattern))),
   lackingDevices: optional(listOf(maxLackingDevices, readLackingDevice.schema)),
   /** True once the agent can run jobs. */
-  takesJobs: flag,
+  takesJobs: optional(flag),
   /** True if it runs jobs, but no self-contained ones, and makes no checkpoints. */
   lacksCriu: optional(flag),
   /** In Mbit/s, if known. */
@@ -127,11 +130,11 @@ export const readReport = objectParser(() => ({
   /** The ways in which the node is in use; empty if it is idle. */
   uses: listOf(maxUses, textMatching(usePattern)),
   /** For the batch queue. */
-  hardware: readHardware.schema,
+  hardware: optional(readHardware.schema),
   /** CPU features, on x86-64 only. */
   instructions: optional(mapped(listOf(maxCpuFeatures, text), instructionFlagsIn)),
   /** Jobs with this home node. */
-  jobs: listOf(maxReportedJobs, readReportedJob.schema),
+  jobs: optional(listOf(maxReportedJobs, readReportedJob.schema)),
 }));
 export type AgentReport = ReturnType<typeof readReport>;
 
