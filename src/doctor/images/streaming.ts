@@ -34,8 +34,8 @@ function obstacleIn(images: Images, image: string): StreamObstacle | undefined {
 function lackOf(image: string, root: PackedRoot | undefined): StreamObstacle | undefined {
   if (root?.piecesSha256 === undefined)
     return {
-      reason: `${image} has no initramfs with farm-pack and the module nbd`,
-      hint: `as root, run: farm image update ${image}`,
+      reason: `${image} has no initramfs with farm-pack and the module nbd of Linux 5.7 or newer`,
+      hint: `give it such a kernel, or if it has one, run as root: farm image update ${image}`,
     };
   if (root.isPublic) return undefined;
   return {

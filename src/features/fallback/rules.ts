@@ -6,7 +6,7 @@ import type { AgentReport } from '../../cluster/messages/server/report.ts';
 import { durationText } from '../../config/quantities.ts';
 import type { ImageVersion } from '../../image-store/images.ts';
 
-/** The states that images/initramfs/trial-watch reports. `stalled` means that an NFS server does not answer the node. */
+/** The states that images/initramfs/trial-watch reports. `stalled` means that the node waits for a server's files. */
 export const watchStates = ['initramfs', 'root', 'stalled', 'failed', 'stopping'] as const;
 
 /** A signed call of images/initramfs/trial-watch. */

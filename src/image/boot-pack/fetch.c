@@ -18,6 +18,8 @@ static uint8_t *demands;
 static void (*on_piece)(uint32_t piece, const uint8_t *bytes);
 static void (*offer_piece)(uint32_t piece);
 static bool outlasts_server;
+// The error of the last warning, until the server delivers a piece. images/initramfs/trial-watch reads both messages.
+static int warned_error;
 
 static void request(uint32_t piece) {
   if (!ask_peer(piece)) ask_server(piece);
@@ -38,6 +40,8 @@ static void take_from_peer(uint32_t piece, const uint8_t *bytes) {
 }
 
 static void take_from_server(uint32_t piece, const uint8_t *bytes) {
+  if (warned_error != 0 && warned_error != EBADMSG) say("the server delivers again");
+  warned_error = 0;
   fetched.from_server += piece_length(piece);
   take_piece(piece, bytes);
   note_piece_from_server(piece);
@@ -55,7 +59,9 @@ static void on_server_failure(int error, int failures) {
   const char *reason = error == EBADMSG ? "it sent wrong bytes" : strerror(error);
   if (!outlasts_server && (error == EBADMSG || error == ENOENT || failures == MAX_SERVER_FAILURES))
     fail("cannot get %s from the server: %s", file.path, reason);
-  if (outlasts_server && failures == 1) warn("cannot get %s from the server: %s; reads wait", file.path, reason);
+  if (!outlasts_server || error == warned_error) return;
+  warned_error = error;
+  warn("cannot get %s from the server: %s; reads wait", file.path, reason);
 }
 
 // Returns once the peers are known. The program ends if the server fails, until outlast_server() is called.

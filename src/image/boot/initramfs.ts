@@ -1,5 +1,6 @@
 // Builds the initramfs, a compressed cpio archive of busybox, images/initramfs, kernel modules and firmware. Any CPU
 // microcode is prepended.
+
 import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, normalize } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
@@ -20,6 +21,7 @@ import {
 import type { InitramfsFacts } from '../manifest.ts';
 import { imagesSource } from '../recipe.ts';
 import { publicKeyPath } from '../sign.ts';
+import { isAtLeast } from '../versions.ts';
 import { addedFirmwareIn, addedFirmwareList, type FirmwareFiles, formatAddedFirmware } from './added-firmware.ts';
 import { packProgram } from './boot-pack.ts';
 import { appletPaths } from './busybox.ts';
@@ -58,6 +60,9 @@ export interface InitramfsOptions {
   readonly onProgress: (detail: string) => void;
   readonly signal: AbortSignal;
 }
+
+/** The first kernel with PR_SET_IO_FLUSHER, which farm-pack needs to serve a root. */
+const firstThatStreams = '5.7';
 
 export interface Initramfs {
   readonly bytes: Buffer;
@@ -147,7 +152,8 @@ export async function buildInitramfs(options: InitramfsOptions): Promise<Initram
     lacksFirmware: firmware.lacking,
     modprobe,
     usesPeers: program !== undefined,
-    streamsRoot: program !== undefined && ['nbd', 'squashfs', 'overlay'].every(hasModule),
+    streamsRoot:
+      program !== undefined && isAtLeast(release, firstThatStreams) && ['nbd', 'squashfs', 'overlay'].every(hasModule),
     opensTunnel: program !== undefined && hasModule('wireguard'),
     makesBond: hasModule('bonding'),
   };

@@ -141,9 +141,15 @@ describe.runIf(hasBusybox)('the process that watches a trial', () => {
     expect(['killed', ...settings].map(watch({ ...armed, ...files }).read)).toEqual(expected);
   });
 
+  const readsWait = (reason: string): string =>
+    `farm-pack: cannot get /images/small/0123456789ab/root.squashfs from the server: ${reason}; reads wait\n`;
   it.each([
     ['trial-stalled', 'nfs: server 10.11.0.1 not responding, still trying\n'],
     ['trial-root', 'nfs: server 10.11.0.1 not responding, still trying\nnfs: server 10.11.0.1 OK\n'],
+    ['trial-stalled', `${readsWait('Connection timed out')}nfs: server 10.11.0.1 OK\n`],
+    ['trial-root', `${readsWait('Connection timed out')}farm-pack: the server delivers again\n`],
+    ['trial-root', readsWait('it sent wrong bytes')],
+    ['trial-root', readsWait('No such file or directory')],
   ])('reports %s after the kernel has logged %j', (state, log) => {
     expect(watch({ order: 'end\n', log }).read('state')).toBe(state);
   });

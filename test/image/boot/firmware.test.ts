@@ -92,6 +92,15 @@ function initramfsOptions(): InitramfsOptions {
   };
 }
 
+test.each([
+  ['5.4.0-216-generic', false],
+  ['5.10.0-32-amd64', true],
+])('an initramfs for Linux %s can stream its root: %s', async (release, streamsRoot) => {
+  write('modules/modules.builtin', 'kernel/nbd.ko\nkernel/squashfs.ko\nkernel/overlay.ko\n');
+  for (const table of ['dep', 'softdep', 'alias']) write(`modules/modules.${table}`, '');
+  expect((await buildInitramfs({ ...initramfsOptions(), release })).about.streamsRoot).toBe(streamsRoot);
+});
+
 test('an initramfs has module firmware in /lib/firmware, and lists modules whose firmware is missing', async () => {
   write('modules/kernel/bnx2.ko', module('bnx2/a.fw'));
   write('modules/kernel/bna.ko', module('ctfw.bin'));

@@ -287,6 +287,7 @@ test('a read waits for a server that is away, and for a piece that is damaged th
   await vi.waitFor(() => expect(reader.said).toContain('Connection refused; reads wait'), 30_000);
   await startServer();
   expect(await waiting).toEqual(bytes.subarray(1_000_000, 1_004_096));
+  await vi.waitFor(() => expect(reader.said).toContain('the server delivers again'), 30_000);
   const damaged = reader.read(2_000_000, 512);
   await vi.waitFor(() => expect(reader.said).toContain('it sent wrong bytes; reads wait'), 30_000);
   expect(await reader.read(2_900_000, 512)).toEqual(bytes.subarray(2_900_000, 2_900_512));
