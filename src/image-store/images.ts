@@ -79,7 +79,9 @@ export class Images {
   }
 
   staged(name: string): ImageVersion | undefined {
-    return this.linked(name, 'staged');
+    const version = this.linked(name, 'staged');
+    // The link outlasts the removal of its version.
+    return version !== undefined && this.exists(version) ? version : undefined;
   }
 
   private linked(name: string, link: 'current' | 'staged'): ImageVersion | undefined {

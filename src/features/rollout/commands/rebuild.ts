@@ -13,7 +13,7 @@ import { stateDirectory } from '../../../config/directory.ts';
 import type { Farm } from '../../../config/farm.ts';
 import type { Feature } from '../../../feature.ts';
 import type { BuiltImage } from '../../../image/manifest.ts';
-import type { ImageVersion } from '../../../image-store/images.ts';
+import { Images, type ImageVersion } from '../../../image-store/images.ts';
 import { hasRecipe, makeImageHint } from '../../../image-store/make-image-hint.ts';
 import { findImage, storedVersionsOf } from '../../../image-store/stored-images.ts';
 import { dropStaged, removeVersion } from '../../../nodes/images/change-images.ts';
@@ -53,12 +53,16 @@ async function rebuildAndRecord(farm: Farm, image: string, features: readonly Fe
   try {
     requireRecipe(directory, image);
     refuseOthersRollout(image, made, await requireProgress(directory));
+    refuseOthersStaged(directory, image, made);
     await removeUnused(directory, image, made, features);
     const before = stored();
     const built = await build(directory, image);
     const version = `${built.name}/${built.version}`;
     if (!before.includes(version)) made.push(version);
-    console.log(await rollOut(farm, version));
+    // A person may have started a roll-out during the build.
+    const rollouts = await requireProgress(directory);
+    refuseOthersRollout(image, made, rollouts);
+    console.log(await rollOut(farm, version, rollouts));
   } catch (error) {
     failure = errorMessage(error);
     if (!(error instanceof FarmError) || error.code === 'image.interrupted') throw error;
@@ -78,10 +82,21 @@ function refuseOthersRollout(image: string, made: readonly ImageVersion[], rollo
   throw new FarmError('rollout.running', `${version} is being rolled out, and a rebuild would replace it`, hint);
 }
 
+/** Every build unstages the staged version, which may be a person's work for Monday. Throws `rollout.staged`. */
+function refuseOthersStaged(directory: string, image: string, made: readonly ImageVersion[]): void {
+  const version = new Images(directory, []).staged(image);
+  if (version === undefined || made.includes(version) || wasRejected(directory, version)) return;
+  const hint = `run farm rollout start ${image}, or farm image remove ${version}; then run: farm rollout rebuild`;
+  throw new FarmError('rollout.staged', `${version} is staged, and a rebuild would replace it`, hint);
+}
+
 /** Returns a line that says what has become of the version. */
-async function rollOut({ directory, nodes }: Farm, version: ImageVersion): Promise<string> {
+async function rollOut(
+  { directory, nodes }: Farm,
+  version: ImageVersion,
+  rollouts: readonly Progress[],
+): Promise<string> {
   const image = imageOf(version);
-  const rollouts = await requireProgress(directory);
   if (isUnchanged(directory, version, rollouts)) return `image ${image} has not changed; no node restarts`;
   if (wasRejected(directory, version)) {
     dropStaged(directory, image);

@@ -83,6 +83,25 @@ it("leaves a person's running roll-out alone", async () => {
   await sendRequest(room.directory, { action: 'cancel', image: name });
 });
 
+it('leaves a version staged that a person has staged', async () => {
+  const version = await makeWeek(6, 'staged');
+  const build = () => expect.unreachable('the image is built');
+  const result = await runCommand(rebuildCommand(Object.values(features), build), room.directory, ['rebuild']);
+  expect(result).toMatchObject({ status: 2, stderr: expect.stringContaining(`${version} is staged`) });
+  farm(room.directory, 'image', 'remove', `${name}/${version}`);
+});
+
+it('leaves a roll-out alone that a person starts during the build', async () => {
+  const version = `${name}/${await makeWeek(3, 'staged')}`;
+  const build = async () => {
+    await sendRequest(room.directory, { action: 'start', version, excluded: ['n1', 'n2'] });
+    return { name, version: await makeWeek(1, 'staged') };
+  };
+  const result = await runCommand(rebuildCommand(Object.values(features), build), room.directory, ['rebuild']);
+  expect([result.status, await progress()]).toMatchObject([2, { version, state: 'running' }]);
+  await sendRequest(room.directory, { action: 'cancel', image: name });
+});
+
 it('removes its own unused versions, and keeps those that a person has built', async () => {
   const byRebuild = image().versions[1]?.version;
   for (const week of [4, 5]) await makeWeek(week, 'current');
