@@ -63,11 +63,18 @@ export interface TreeContext {
   readonly clock: Clock;
 }
 
+/** The calls from the trees to `farm serve`. */
+export interface TreeCalls extends CorrectionCalls {
+  /** Tells it that a node's boot has carried out a revert. */
+  readonly onRevert: (node: string) => void;
+}
+
 export class OpenViews {
   private readonly live: FollowedFarm;
   private readonly images: Images;
   private readonly clock: Clock;
   private readonly log: Log;
+  private readonly server: TreeCalls;
   private readonly imageFiles: OpenFiles;
   /** The open files of all private trees. A cache for each tree would exhaust descriptors at a few hundred nodes. */
   private readonly privateFiles: OpenFiles;
@@ -90,7 +97,8 @@ export class OpenViews {
   private holding: NodeJS.Timeout | undefined;
   private isClosed = false;
 
-  constructor(live: FollowedFarm, images: Images, clock: Clock, log: Log, server: CorrectionCalls) {
+  constructor(live: FollowedFarm, images: Images, clock: Clock, log: Log, server: TreeCalls) {
+    this.server = server;
     this.live = live;
     this.log = log;
     this.images = images;
@@ -145,6 +153,7 @@ export class OpenViews {
     if (view === undefined) return;
     this.uncopied.delete(node.name);
     const bootChange = await settleAtBoot({ ...view, farm: this.live.published.farm, node }, this.clock, this.log);
+    if (bootChange?.action === 'revert' && bootChange.paths.length > 0) this.server.onRevert(node.name);
     await this.corrections.correctNowAndLater(node.name, view.store, { isBoot: true, bootChange });
   }
 

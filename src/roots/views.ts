@@ -12,18 +12,22 @@ import type { FollowedFarm, Published } from '../overlays/live.ts';
 import { acceptsSourcePort } from '../protocols/nfs/access.ts';
 import type { ExportView, NfsExports, ServedTree } from '../protocols/nfs/exports.ts';
 import type { Tree } from '../vfs/tree.ts';
-import type { CorrectionCalls } from './corrections.ts';
-import { OpenViews } from './open-views.ts';
+import { OpenViews, type TreeCalls } from './open-views.ts';
 import { SharedTrees } from './shared-trees.ts';
 
 /** The calls from an NFS process to `farm serve`. */
-export interface ServerCalls extends CorrectionCalls {
+export interface ServerCalls extends TreeCalls {
   /** Asks whether the node with this address runs, so that its mounts are no boots. */
   readonly hasRoot: (client: Ipv4) => Promise<boolean>;
 }
 
 /** Without a server, no node is known to run. */
-const noServer: ServerCalls = { renderAgain: () => {}, onKeyReader: () => {}, hasRoot: async () => false };
+const noServer: ServerCalls = {
+  renderAgain: () => {},
+  onKeyReader: () => {},
+  onRevert: () => {},
+  hasRoot: async () => false,
+};
 
 export class NodeViews implements NfsExports {
   readonly trees: OpenViews;

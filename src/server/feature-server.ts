@@ -61,8 +61,6 @@ export interface ServerContext extends Pick<GuardContext, 'options' | 'log'> {
   readonly bootVersions: BootVersions;
   /** Returns what the node would boot now: the order of `farm boot`, or else its profile's `boot`. */
   readonly bootAction: (node: Node) => BootAction;
-  /** Returns true if the status shows that a revert or undo of the node's own files waits for its boot. */
-  readonly hasWaitingRevert: (node: Node) => boolean;
   /** Asks the BMCs of those nodes that are silent, in the background. One that is off gets the stage `leaving`. */
   readonly checkPower: (nodes: readonly Node[]) => void;
   readonly bootTracker: BootTracker;

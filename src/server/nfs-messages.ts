@@ -90,5 +90,7 @@ export type FromProcess =
       readonly error: string | undefined;
     }
   | { readonly kind: 'log'; readonly level: Level; readonly event: string; readonly fields: Fields }
+  /** A node's boot has carried out a revert. */
+  | { readonly kind: 'reverted'; readonly node: string }
   /** An NFS server event. `begins` is true for the kind of mount with which a boot begins. */
   | { readonly kind: 'observed'; readonly event: NfsEvent; readonly begins: boolean };

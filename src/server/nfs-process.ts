@@ -114,6 +114,7 @@ async function start({
   const views = new NodeViews(farm, images, systemClock, log, {
     renderAgain: () => sendToParent({ kind: 'render' }),
     onKeyReader: (node) => sendToParent({ kind: 'key-reader', node }),
+    onRevert: (node) => sendToParent({ kind: 'reverted', node }),
     hasRoot: askHasRoot,
   });
   views.setLogins(logins);

@@ -59,9 +59,9 @@ export class NfsProcesses {
 
   private constructor(options: NfsProcessesOptions) {
     this.options = options;
-    const { live, count, observe, hasRoot, log } = options;
+    const { live, count, log } = options;
     const relays = Array.from({ length: count }, (_, index) => nfsRelay(live.directory, index));
-    this.workers = relays.map((_, index) => new NfsWorker(index, relays, live, { observe, hasRoot }, log));
+    this.workers = relays.map((_, index) => new NfsWorker(index, relays, live, options, log));
     live.onPublish((published) => {
       if (this.isClosed) return;
       for (const worker of this.workers) worker.publish(published);

@@ -38,6 +38,8 @@ export interface MountCallbacks {
   readonly observe: (event: NfsEvent, begins: boolean) => void;
   /** Returns true if the node with this address runs, so that its mounts are no boots. */
   readonly hasRoot: (client: Ipv4) => boolean;
+  /** Receives the name of a node whose boot has carried out a revert. */
+  readonly onRevert: (node: string) => void;
 }
 
 type WorkerReply = Pick<Extract<FromProcess, { readonly kind: 'answer' }>, 'answer' | 'error'>;
@@ -141,6 +143,7 @@ export class NfsWorker {
       const { level, event, fields } = message;
       this.log(level, event, fields);
     } else if (message.kind === 'observed') this.mounts.observe(message.event, message.begins);
+    else if (message.kind === 'reverted') this.mounts.onRevert(message.node);
     else if (message.kind === 'ask-root')
       this.send({ kind: 'has-root', number: message.number, hasRoot: this.mounts.hasRoot(message.client) });
     else if (message.kind === 'disks') this.disks.receive(message.reports, message.bottlenecks);

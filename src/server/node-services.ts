@@ -17,7 +17,7 @@ import type { Charge } from './nfs-messages.ts';
 import { holdTrees, NfsProcesses, type NfsProcessesOptions, nfsProcessCount } from './nfs-processes.ts';
 
 export interface NodeServicesOptions
-  extends Pick<NfsProcessesOptions, 'live' | 'admits' | 'hasRoot' | 'log' | 'clock'> {
+  extends Pick<NfsProcessesOptions, 'live' | 'admits' | 'hasRoot' | 'onRevert' | 'log' | 'clock'> {
   readonly servesNfs: boolean;
   readonly logins: () => Logins | undefined;
   /** Receives the NFS events of nodes' roots. */
@@ -117,7 +117,7 @@ export class NodeServices {
   }
 
   private processes(): Promise<NfsProcesses> {
-    const { live, logins, onRootEvent, admits, hasRoot, log, clock } = this.options;
+    const { live, logins, onRootEvent, admits, hasRoot, onRevert, log, clock } = this.options;
     const observe = (event: NfsEvent, begins: boolean): void => {
       if (hasRoot(event.client)) return;
       // If another server answers DHCP, the mount is the first sign of a boot.
@@ -134,6 +134,7 @@ export class NodeServices {
         observe,
         admits,
         hasRoot,
+        onRevert,
         log,
         clock,
       });

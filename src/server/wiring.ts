@@ -94,6 +94,10 @@ export class Wiring {
       logins: () => this.gate.logins(),
       onRootEvent: (event, begins) => bootTracker.mounted(event, begins),
       hasRoot: (client) => bootTracker.hasRoot(client),
+      onRevert(name) {
+        const node = live.published.byName.get(name);
+        if (node !== undefined) bootTracker.announceStep(node, { kind: 'revert' });
+      },
       admits: async (client) => isInsider(live.published.farm, client) && follower.admits(client),
       others: () => this.features.flatMap((feature) => feature.startForNodes?.bind(feature) ?? []),
       log,
@@ -116,7 +120,6 @@ export class Wiring {
       bootVersions: this.state.bootVersions,
       bootAction: (node) => this.bootAction(node),
       checkPower: (nodes) => void this.state.bmcs.check(nodes),
-      hasWaitingRevert: ({ name }) => this.revertingNodes().has(name),
       status: () => this.describedStatus('anonymous'),
       bootTracker,
       follower,
@@ -219,13 +222,9 @@ export class Wiring {
     return this.state.actions.current(name, this.options.clock.now()) ?? profile.boot;
   }
 
-  private revertingNodes(): ReadonlySet<string> {
-    return new Set(nodesWith(this.conflictWatch.summary, ['waiting']));
-  }
-
   private status(reader: Reader): FarmStatus {
     const { live, images, bootVersions } = this.state;
-    const reverting = this.revertingNodes();
+    const reverting = new Set(nodesWith(this.conflictWatch.summary, ['waiting']));
     const staged = new Map<string, string | undefined>();
     const status = withNextBoots(this.describedStatus(reader), live.published.byName, bootVersions, (node) => ({
       action: this.bootAction(node),

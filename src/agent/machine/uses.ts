@@ -72,8 +72,8 @@ export function machineUses(
 }
 
 /**
- * Slurm switches a node off by its report alone, so there an old process that has become somebody's work must show at
- * once. Whatever else stops a node unasked has its processes read again just before.
+ * Slurm takes a node for asleep even if it refuses the order, so there an old process that has become somebody's work
+ * must show in the next report. Elsewhere it is enough that the processes are read again before an order.
  */
 function listProcesses(list: ProcessList): readonly Process[] {
   const processes = list.list();

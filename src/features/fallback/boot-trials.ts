@@ -36,10 +36,7 @@ import {
   type WatchCall,
 } from './rules.ts';
 
-export type TrialContext = Pick<
-  ServerContext,
-  'live' | 'images' | 'bootVersions' | 'waitingClients' | 'hasWaitingRevert' | 'log' | 'clock'
->;
+export type TrialContext = Pick<ServerContext, 'live' | 'images' | 'bootVersions' | 'waitingClients' | 'log' | 'clock'>;
 
 type Records = Pick<JournaledMap<NodeRecord>, 'get' | 'values' | 'set' | 'close'>;
 
@@ -129,8 +126,8 @@ export class BootTrials implements VersionPolicy {
 
   noteStep(node: Node, step: BootStep): void {
     if (this.context.live.published.farm.fallback === undefined) return;
-    if (step.kind === 'stage' && step.stage === 'initramfs') this.noteRevert(node);
     if (step.kind === 'menu') this.noteMenu(node, step);
+    else if (step.kind === 'revert') this.noteRevert(node);
     else if (step.kind === 'kernel') this.noteDownload(node, { progress: 'kernel' });
     else if (step.kind === 'report') this.noteReport(node, step.report);
     else if (step.stage === 'initramfs') this.roots.delete(node.name);
@@ -169,7 +166,8 @@ export class BootTrials implements VersionPolicy {
     const { byName } = this.context.live.published;
     const frozen = [...this.boots].filter(([name, trial]) => {
       const node = byName.get(name);
-      return node !== undefined && isFrozen(trial, circumstances) && this.isOnTrial(node, trial.version);
+      if (node === undefined || this.hasLeft(node)) return false;
+      return isFrozen(trial, circumstances) && this.isOnTrial(node, trial.version);
     });
     return new Map(frozen.map(([name, { version }]) => [name, version]));
   }
@@ -202,9 +200,8 @@ export class BootTrials implements VersionPolicy {
     this.boots.set(node.name, { version, startedAt: now, lastSignAt: now, progress: 'menu', hasPartialInitramfs });
   }
 
-  /** The mount of the root carries a waiting revert out, and a fallback does not bring those files back. */
+  /** A fallback does not bring the reverted files back. */
   private noteRevert(node: Node): void {
-    if (!this.context.hasWaitingRevert(node)) return;
     const { version, isTrial } = this.context.bootVersions.nextBoot(node);
     const record = this.recordOf(node);
     if (isTrial && record.revertedFor !== version) this.store({ ...record, revertedFor: version });
@@ -218,12 +215,17 @@ export class BootTrials implements VersionPolicy {
 
   /** Returns true if the node's last boot was a trial that has failed in silence. */
   private endBoot(node: Node, restartedAt: number): boolean {
-    const trial = this.boots.get(node.name);
+    const trial = this.hasLeft(node) ? undefined : this.boots.get(node.name);
     this.boots.delete(node.name);
     this.reports.delete(node.name);
     const failure = trial && judgeRestart(trial, restartedAt, this.circumstances());
     if (trial !== undefined && failure !== undefined) this.countFailure(node, trial.version, failure);
     return failure !== undefined;
+  }
+
+  /** Returns true if the agent has explained the silence of its trial. The watcher's own last call may be lost. */
+  private hasLeft({ name }: Node): boolean {
+    return this.reports.get(name)?.stage === 'leaving';
   }
 
   private noteReport(node: Node, report: AgentReport): void {

@@ -14,7 +14,7 @@ export interface HoursEffects {
   readonly zones: Pick<SystemZones, 'at'>;
   readonly calendars: Pick<CalendarFiles, 'at'>;
   read(): Openings;
-  write(openings: Openings): void;
+  write(openings: Openings): Promise<unknown>;
   wake(nodes: ReadonlyMap<Node, NodeStatus>, signal: AbortSignal): Promise<readonly PowerResult[]>;
   /** Returns the uses that keep the node running, or none if it goes off. */
   switchOffIfIdle(node: Node, status: NodeStatus): Promise<readonly string[]>;

@@ -127,6 +127,11 @@ function afterHours(memory: NodeMemory, situation: Situation): Step {
   return { memory: { ...memory, toldOffAt: now, offOrders: offOrders + 1 }, action: 'off' };
 }
 
+/** A node that the batch queue put to sleep at the very opening would pass for one that somebody has shut down. */
+export function isKeptOn({ opening, opensSoon, status }: Situation): boolean {
+  return opening !== undefined || (opensSoon && isReporting(status));
+}
+
 /** Returns true if only its use keeps a running node on. */
 export function maySwitchOff({ opening, opensSoon, alwaysOn, status }: Situation): boolean {
   return (
@@ -140,7 +145,13 @@ export function ignoresOrders({ offOrders = 0 }: NodeMemory): boolean {
 }
 
 /** Returns true from the end of the last quick attempt until the node is seen, or is woken for the next opening. */
-export function hasFailedToWake({ waking }: NodeMemory, now: number): boolean {
+export function hasFailedToWake(
+  { waking, wasOnIn = '' }: NodeMemory,
+  now: number,
+  stage: NodeStatus['stage'],
+): boolean {
   if (waking === undefined) return false;
+  // A PC whose boot in that opening has got stuck did wake, and `farm status` says where it is.
+  if (wasOnIn >= waking.opening && stage !== 'silent' && stage !== 'leaving') return false;
   return waking.attempts > maxWakeAttempts || (waking.attempts === maxWakeAttempts && now - waking.at >= wakeRetryMs);
 }

@@ -24,14 +24,14 @@ export const server: FeatureServer = {
         };
       },
       describe(status) {
-        const { times, isOpen, troubles, calendars } = timekeeper;
+        const { times, keepsOn, troubles, calendars } = timekeeper;
         if (times === undefined) return status;
         const problems = [...hoursProblems(troubles), ...calendarProblems(calendars)];
         return {
           ...status,
           hours: times,
           nodes: status.nodes.map((node) =>
-            isOpen.has(node.name) ? { ...node, keptOn: isOpen.get(node.name) } : node,
+            keepsOn.has(node.name) ? { ...node, keptOn: keepsOn.get(node.name) } : node,
           ),
           ...(problems.length > 0 && { problems: [...(status.problems ?? []), ...problems] }),
         };

@@ -3,10 +3,10 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { unlessError, WireError } from '../../base/errors.ts';
-import { replaceFile } from '../../base/files/replace-file.ts';
 import { readJson } from '../../base/json/read.ts';
 import { objectParser, optional, recordOf, text } from '../../base/json/schemas.ts';
 import { stateDirectory } from '../../config/directory.ts';
+import { runInWorker } from '../../host/workers/run-in-worker.ts';
 import type { Identities } from '../../nodes/machines/renames.ts';
 
 export interface Openings {
@@ -32,6 +32,7 @@ export function readOpenings(directory: string): Openings {
   }
 }
 
-export function storeOpenings(directory: string, openings: Openings): void {
-  replaceFile(pathIn(directory), `${JSON.stringify(openings)}\n`);
+/** Writes in a thread, since the sync would hold up the boots of a room that has just been woken. */
+export function storeOpenings(directory: string, openings: Openings): Promise<unknown> {
+  return runInWorker('replaceFile', { path: pathIn(directory), text: `${JSON.stringify(openings)}\n` });
 }

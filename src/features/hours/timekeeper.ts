@@ -12,7 +12,15 @@ import type { Calendars } from './calendar-files.ts';
 import type { HoursEffects } from './effects.ts';
 import type { Trouble } from './problems.ts';
 import { hasHours, type RoomTimes, roomHours, roomTimes } from './room-times.ts';
-import { hasFailedToWake, ignoresOrders, maySwitchOff, type NodeMemory, nextStep, type Situation } from './rules.ts';
+import {
+  hasFailedToWake,
+  ignoresOrders,
+  isKeptOn,
+  maySwitchOff,
+  type NodeMemory,
+  nextStep,
+  type Situation,
+} from './rules.ts';
 
 const roundMs = 2000;
 const maxConcurrentNodes = 32;
@@ -23,9 +31,9 @@ interface Subject {
 }
 
 export class Timekeeper {
-  /** The time, whether each node's room is open, and the nodes that need the administrator, as of the last round. */
+  /** The time, whether the hours keep each node on, and the nodes that need the administrator, as of the last round. */
   times: RoomTimes | undefined;
-  isOpen: ReadonlyMap<string, boolean> = new Map();
+  keepsOn: ReadonlyMap<string, boolean> = new Map();
   troubles: ReadonlyMap<string, Trouble> = new Map();
   calendars: Calendars = new Map();
   private readonly context: ServerContext;
@@ -92,9 +100,9 @@ export class Timekeeper {
       if (trouble !== undefined) troubles.set(name, trouble);
     }
     this.troubles = troubles;
-    this.isOpen = new Map(subjects.map(({ node, situation }) => [node.name, situation.opening !== undefined]));
+    this.keepsOn = new Map(subjects.map(({ node, situation }) => [node.name, isKeptOn(situation)]));
     await Promise.all([this.switchOff(due.off), this.wake(due.wake, signal)]);
-    this.save();
+    await this.save();
   }
 
   private subjects(nodes: readonly Node[], { time, profiles }: RoomTimes): readonly Subject[] {
@@ -131,7 +139,10 @@ export class Timekeeper {
 
   private troubleOf({ node, situation }: Subject, memory: NodeMemory): Trouble | undefined {
     const error = this.errors.get(node.name);
-    if (hasFailedToWake(memory, situation.now) || (memory.waking !== undefined && error !== undefined))
+    if (
+      hasFailedToWake(memory, situation.now, situation.status.stage) ||
+      (memory.waking !== undefined && error !== undefined)
+    )
       return { kind: 'asleep', error };
     if (!maySwitchOff(situation)) return undefined;
     if (memory.idleSince === undefined || memory.toldOffAt === undefined) return undefined;
@@ -164,12 +175,12 @@ export class Timekeeper {
     });
   }
 
-  private save(): void {
+  private async save(): Promise<void> {
     if (!this.hasUnsavedOpenings) return;
     const entries = [...this.memories].flatMap(([name, { wasOnIn }]) =>
       wasOnIn === undefined ? [] : [[name, wasOnIn] as const],
     );
-    this.effects.write({ wasOnIn: Object.fromEntries(entries), identities: this.identities });
+    await this.effects.write({ wasOnIn: Object.fromEntries(entries), identities: this.identities });
     this.hasUnsavedOpenings = false;
   }
 }

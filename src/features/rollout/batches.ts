@@ -46,6 +46,7 @@ function placeBeforeTurn(rollout: Rollout, { name, presence, exemption, hindranc
   if (misses >= maxMisses)
     return { kind: 'skipped', reason: `it did not run this version after ${maxMisses} requests to restart` };
   if (presence === 'off') return { kind: 'off' };
+  if (presence === 'leaving') return { kind: 'awaited', reason: 'it has only just stopped, and may come back' };
   if (presence === 'coming') return { kind: 'awaited', reason: 'it is not up yet' };
   if (presence === 'unknown') return { kind: 'awaited', reason: 'it does not report, and has not shut down' };
   return hindrance === undefined ? { kind: 'due' } : { kind: 'awaited', reason: hindrance };
@@ -96,18 +97,19 @@ export function chooseNodes(rollout: Rollout, { nodes, now }: Situation): { roll
 }
 
 /**
- * Returns the failed units that are not held against the version. The node on which an earlier roll-out has stopped
- * still runs that bad version, and its failure must not excuse the same one in the next version.
+ * Returns the failed units that are not held against the version. A node may still run a version that has not become
+ * current, and what has failed with that one must not excuse the same failure in the next try.
  */
-function knownFailuresOf(
-  { version, base, rejected, blamedUnits, doubts }: Rollout,
-  { name, running, failedUnits }: NodeView,
-): readonly string[] {
-  // A node that was lost may have failed units that no verdict has seen.
-  const before = doubts.find((doubt) => doubt.node === name && doubt.version === running)?.knownFailures;
-  if (before !== undefined) return before;
-  const runsRejected = running !== undefined && running !== base && [version, ...rejected].includes(running);
-  return runsRejected && version !== base ? failedUnits.filter((unit) => !blamedUnits.includes(unit)) : failedUnits;
+function knownFailuresOf(rollout: Rollout, { name, running, failedUnits }: NodeView): readonly string[] {
+  const { version, base, rejected, blamedUnits, baselines } = rollout;
+  if (running === undefined || running === base) return failedUnits;
+  const before =
+    (running === version ? turnOf(rollout, name) : undefined) ??
+    baselines.find((each) => each.node === name && each.version === running);
+  if (before !== undefined) return before.knownFailures;
+  // The node has booted that version while it was current, so no roll-out has seen it before.
+  const runsRejected = version !== base && [version, ...rejected].includes(running);
+  return runsRejected ? failedUnits.filter((unit) => !blamedUnits.includes(unit)) : failedUnits;
 }
 
 /** Draining a node that somebody else uses would only waste it. A node still counts as busy just after its last job. */

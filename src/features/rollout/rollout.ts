@@ -56,9 +56,12 @@ export const rolloutSchema = z.object({
   blamedUnits: z.array(z.string()).readonly().default([]),
   /** The nodes on which earlier roll-outs have stopped, with their versions. Each must pass before that version goes on. */
   doubts: z
-    .array(
-      z.object({ node: z.string(), version: versionSchema, knownFailures: z.array(z.string()).readonly().optional() }),
-    )
+    .array(z.object({ node: z.string(), version: versionSchema }))
+    .readonly()
+    .default([]),
+  /** The units that had failed on each node before an earlier roll-out gave it a version that is not current. */
+  baselines: z
+    .array(z.object({ node: z.string(), version: versionSchema, knownFailures: z.array(z.string()).readonly() }))
     .readonly()
     .default([]),
   /** The nodes that did not run the version when the roll-out was done. Those that were off have no reason. */
@@ -78,10 +81,11 @@ export interface NodeView {
   readonly name: string;
   readonly profile: string;
   /**
-   * A node is `off` only if it has said so, or has never booted. `coming` means that it is booting, `stuck` that its agent
-   * reports a boot that does not finish, and `unknown` that it is not heard.
+   * A node is `off` only if it has said so, or has never booted, and `leaving` just after it has said so. `coming` means
+   * that it is booting, `stuck` that its agent reports a boot that does not finish or an init that does not answer, and
+   * `unknown` that it is not heard.
    */
-  readonly presence: 'up' | 'stuck' | 'coming' | 'unknown' | 'off';
+  readonly presence: 'up' | 'stuck' | 'coming' | 'unknown' | 'leaving' | 'off';
   /** The node's stage in `farm status`. */
   readonly stage: string;
   /** The next three fields are from the agent's report, and only valid while the node is up or stuck. */

@@ -54,6 +54,7 @@ export function begin({ version, current, excluded, now }: StartOptions, previou
     rejected,
     blamedUnits,
     doubts: previous === undefined ? [] : doubtsAfter(previous),
+    baselines: previous === undefined ? [] : baselinesAfter(previous).filter((each) => each.version !== current),
     leftOut: [],
     identities: previous?.identities ?? {},
   };
@@ -62,14 +63,21 @@ export function begin({ version, current, excluded, now }: StartOptions, previou
 /** Returns the failures that a roll-out leaves to the next ones: its own, and those that it has not cleared. */
 function doubtsAfter(rollout: Rollout): Rollout['doubts'] {
   const { version, turns, doubts } = rollout;
-  const failed = turns.flatMap(({ node, step, knownFailures }) =>
-    step === 'failed' ? { node, version, knownFailures } : [],
-  );
+  const failed = turns.flatMap(({ node, step }) => (step === 'failed' ? { node, version } : []));
   const isDecided = (node: string): boolean => ['passed', 'failed'].includes(turnOf(rollout, node)?.step ?? '');
   return [...failed, ...doubts.filter((doubt) => doubt.version !== version || !isDecided(doubt.node))].slice(
     0,
     maxDoubts,
   );
+}
+
+/** Returns a baseline for each node. One that has not been asked to restart may still run the version of an older one. */
+function baselinesAfter({ version, turns, baselines }: Rollout): Rollout['baselines'] {
+  const byNode = new Map(baselines.map((baseline) => [baseline.node, baseline]));
+  for (const { node, step, knownFailures } of turns)
+    if (!byNode.has(node) || (step !== 'waiting' && step !== 'draining'))
+      byNode.set(node, { node, version, knownFailures });
+  return [...byNode.values()];
 }
 
 /** Returns the roll-out with the names that its nodes have in farm.yaml now. */
@@ -89,6 +97,7 @@ export function withNames(rollout: Rollout, present: Identities): Rollout {
     excluded: rollout.excluded.flatMap((name) => newName(name) ?? []),
     kept: renamed(rollout.kept),
     doubts: renamed(rollout.doubts),
+    baselines: renamed(rollout.baselines),
     leftOut: renamed(rollout.leftOut),
     identities: { ...Object.fromEntries(absent), ...present },
     ...(failure &&

@@ -13,7 +13,7 @@ import { requireBootable } from './bootable.ts';
 import type { RolloutEffects } from './effects.ts';
 import { type Progress, progressOf } from './progress.ts';
 import { imageOf, type Rollout, type Situation, turnOf } from './rollout.ts';
-import { advance, afterRefusal, assignedVersion, begin, cancel, isInForce, isReserved, withNames } from './rules.ts';
+import { advance, afterRefusal, assignedVersion, begin, cancel, isInForce, withNames } from './rules.ts';
 import { summaryOf } from './text.ts';
 import { viewOf } from './views.ts';
 
@@ -136,17 +136,6 @@ export class RolloutRunner {
     const { current, nodes } = this.situation(rollout, statuses);
     const obstacle = rollout.state === 'running' ? this.obstacles.get(imageOf(rollout.version))?.message : undefined;
     return { ...progressOf(rollout, current, nodes), obstacle };
-  }
-
-  /** Marks the nodes that Slurm must drain, and that nothing else may switch. */
-  withReservations(statuses: readonly NodeStatus[], rollouts: readonly Rollout[]): readonly NodeStatus[] {
-    const turns = new Map(rollouts.flatMap((rollout) => rollout.turns.map((turn) => [turn.node, { rollout, turn }])));
-    return statuses.map((status) => {
-      const { rollout, turn } = turns.get(status.name) ?? {};
-      if (rollout === undefined || turn === undefined || !isReserved(rollout, turn, status.agent?.image)) return status;
-      const reason = turn.step === 'failed' ? 'has failed with a new image' : 'restarts with a new image';
-      return { ...status, reserved: { since: turn.since, reason, isRestarting: turn.step === 'restarting' } };
-    });
   }
 
   private situation({ version, startedAt }: Rollout, statuses: readonly NodeStatus[]): Situation {

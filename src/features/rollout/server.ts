@@ -11,6 +11,7 @@ import { readRequest, refusedStatus, rolloutsPath } from './requests.ts';
 import { imageOf } from './rollout.ts';
 import { RolloutRunner } from './runner.ts';
 import { check, nodeText, summaryOf } from './text.ts';
+import { withReservations } from './views.ts';
 
 export const server: FeatureServer = {
   open(context) {
@@ -77,7 +78,7 @@ function describe(runner: RolloutRunner, status: FarmStatus, now: number): FarmS
   const activities = rollouts.flatMap((progress) => (progress.state === 'running' ? summaryOf(progress).message : []));
   return {
     ...status,
-    nodes: runner.withReservations(status.nodes, inForce),
+    nodes: withReservations(status.nodes, inForce),
     rollouts,
     ...(problems.length > 0 && { problems: [...(status.problems ?? []), ...problems] }),
     ...(activities.length > 0 && { activities: [...(status.activities ?? []), ...activities] }),

@@ -55,8 +55,13 @@ export function judge(before: Turn, view: NodeView, version: ImageVersion, situa
   if (waitedMs <= limitMs) return become({});
   // Somebody has shut the node down while it was settling, which proves nothing either way.
   if (turn.upAtUptime !== undefined && view.stage === 'leaving') return miss();
-  const message = `${node} has not come up within ${Math.round(limitMs / 60_000)} minutes; its last stage is ${view.stage}`;
-  return fail({ node, kind: 'lost', message });
+  return fail({ node, kind: 'lost', message: lostMessage(view, Math.round(limitMs / 60_000)) });
+}
+
+function lostMessage({ name, presence, stage }: NodeView, minutes: number): string {
+  return presence === 'stuck' && stage === 'up'
+    ? `${name} has booted, but its init has not told within ${minutes} minutes whether units have failed`
+    : `${name} has not come up within ${minutes} minutes; its last stage is ${stage}`;
 }
 
 /** The limit is well above a trial's deadline, so that a slow machine can pass, and a fallback is reported as one. */

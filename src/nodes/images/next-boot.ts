@@ -94,7 +94,7 @@ function powerText(claims: PowerClaims): string | undefined {
     case 'reservation':
       return `it ${claims.reserved?.reason}${claims.queue === 'open' ? ', and the batch queue has yet to empty it' : ''}`;
     case 'open-room':
-      return 'its room is open, so farm wakes it unless somebody has shut it down';
+      return 'the opening hours keep it on, unless somebody shuts it down';
     case 'queue':
       return 'the batch queue switches it on and off';
     case 'closed-room':

@@ -68,7 +68,7 @@ const withoutAddress: ReadonlySet<DhcpExchange['event']> = new Set([
 export const operatingSystem = 'an operating system';
 
 /**
- * The steps of a boot that features can follow. Whoever has a node's address can cause `menu` and `kernel`; the other
+ * The steps of a boot that features can follow. Whoever has a node's address can cause `menu`, `kernel` and `revert`; the other
  * steps are signed by root of the node.
  */
 export type BootStep =
@@ -76,6 +76,8 @@ export type BootStep =
   | { readonly kind: 'menu'; readonly action: BootAction; readonly hasPartialInitramfs: boolean }
   /** The node has requested a kernel, an initramfs or a root. */
   | { readonly kind: 'kernel' }
+  /** The mount of its root has carried out a revert of the node's own files. */
+  | { readonly kind: 'revert' }
   /** A report of the initramfs, or of a system without an agent. */
   | { readonly kind: 'stage'; readonly stage: string; readonly detail: string }
   | { readonly kind: 'report'; readonly report: AgentReport };

@@ -116,7 +116,7 @@ const readNode = objectParser(() => ({
   reserved: optional(readReservation.schema),
   /** Set if the farm has a batch queue. `drained` means that a reserved node has no job, and gets none. */
   queue: optional(z.enum(['open', 'drained'])),
-  /** True within the node's opening hours, when it stays on even if it is idle, and false outside them. */
+  /** True within and just before the node's opening hours, when it stays on even if it is idle; otherwise false. */
   keptOn: optional(flag),
   /** True if the batch queue switches the node off when it is idle, so that nothing else should. */
   sleepsByQueue: optional(flag),

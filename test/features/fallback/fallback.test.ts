@@ -148,11 +148,8 @@ describe("a node's good version", () => {
 
 it('a fallback names the command that undoes a revert which the failed trial has carried out', async () => {
   const { farm } = await updatedFarm();
-  farm.hasWaitingRevert = true;
   const boot = await Boot.load(farm);
-  boot.registerKey();
-  await boot.signed('/stage', 'initramfs', 'address 10.11.0.10 on eth0');
-  farm.hasWaitingRevert = false;
+  farm.wiring.state.bootTracker.announceStep(boot.node, { kind: 'revert' });
   await failTwice(farm);
   expect(farm.problems()).toEqual([expect.stringContaining('run: farm private undo n1')]);
 });
@@ -164,6 +161,15 @@ it('a trial that falls silent is shown once the PC should have restarted by itse
   expect(farm.problems()).toEqual([]);
   farm.pass(deadline);
   expect(farm.problems()).toEqual([expect.stringContaining(`n1 fell silent in a trial of ${next}`)]);
+});
+
+it("a trial in which the PC is shut down has not failed, even if its watcher's last call is lost", async () => {
+  const { farm } = await updatedFarm();
+  await (await Boot.start(farm)).report({ stage: 'leaving' });
+  farm.pass(ownRestart);
+  await (await Boot.start(farm)).report({ stage: 'leaving' });
+  farm.pass(ownRestart + deadline);
+  expect(farm.problems()).toEqual([]);
 });
 
 describe('a node falls back after two boots', () => {

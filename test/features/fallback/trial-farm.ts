@@ -25,7 +25,6 @@ export class TrialFarm {
   now = Date.UTC(2026, 0, 1);
   /** The addresses whose downloads wait in the queue. */
   waiting: readonly Ipv4[] = [];
-  hasWaitingRevert = false;
   wiring: Wiring;
   private versions = 0;
   private suspendedMs = 0;
@@ -91,7 +90,6 @@ export class TrialFarm {
             server.open?.({
               ...context,
               waitingClients: () => this.waiting,
-              hasWaitingRevert: () => this.hasWaitingRevert,
             }) ?? {},
         },
       ],

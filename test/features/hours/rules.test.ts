@@ -36,7 +36,7 @@ class Room {
   }
 
   get isReportedAsleep(): boolean {
-    return hasFailedToWake(this.memory, this.now);
+    return hasFailedToWake(this.memory, this.now, this.stage);
   }
 
   get isReportedAwake(): boolean {
@@ -125,6 +125,16 @@ it.each([
   const room = new Room('04 09:00', { stage: 'up' }).runUntil('04 10:00');
   room.stage = stage;
   expect(room.runUntil('04 11:00').orders).toEqual(orders);
+});
+
+it.each([
+  ['root', '04 10:30', false],
+  ['root', '05 08:00', true],
+  ['silent', '04 10:30', true],
+] as const)('a PC that stays at the stage %s until %s is said not to wake: %s', (stage, time, isAsleep) => {
+  const room = new Room('04 09:00', { stage: 'up', wakes: false }).runUntil('04 10:00');
+  room.stage = stage;
+  expect(room.runUntil(time).isReportedAsleep).toBe(isAsleep);
 });
 
 it('wakes a PC that its BMC finds off after a power cut', () => {

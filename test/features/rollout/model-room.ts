@@ -45,6 +45,7 @@ interface Setting {
 const pcEvents = ['login', 'logout', 'shut-down', 'switch-on', 'power-cut', 'cable', 'unit-hangs'] as const;
 const farmEvents = [
   'roll-out',
+  'cancel',
   'use',
   'rename',
   'typo',
@@ -161,6 +162,7 @@ class Room implements ModelRoom {
     // A job may have started since the report.
     if (pc.queue.hasJob) return ['batch-job'];
     if (program === 'poweroff' && this.isOpen()) this.broken ??= 'a PC is switched off during its hours';
+    if (program === 'poweroff' && this.isOpen(10)) this.broken ??= 'a PC is switched off just before its hours';
     if (program === 'reboot') pc.isOrdered = !this.pcs.some(({ hasFailed }) => hasFailed);
     this.shutDown(pc);
     if (program === 'reboot') pc.power = 'starting';
@@ -188,8 +190,8 @@ class Room implements ModelRoom {
     return this.elapsedMs + this.clockErrorMs;
   }
 
-  private isOpen(): boolean {
-    const hour = ((this.now() / minuteMs) % dayMinutes) / 60;
+  private isOpen(inMinutes = 0): boolean {
+    const hour = ((this.now() / minuteMs + inMinutes) % dayMinutes) / 60;
     return this.hours !== undefined && this.hours[0] <= hour && hour < this.hours[1];
   }
 
@@ -256,6 +258,8 @@ class Room implements ModelRoom {
       this.wasDone = false;
       await this.server.runner.start(newVersion, []);
     }
+    if (kind === 'cancel' && !this.disk.isFull && this.server.runner.inForce().length > 0)
+      await this.server.runner.cancel('lab');
     if (kind === 'use') {
       this.isAsked = true;
       this.disk.current = newVersion;

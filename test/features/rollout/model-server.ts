@@ -1,4 +1,5 @@
 // The server's real roll-outs, trials and hours on a virtual clock, with their disk and their nodes in memory.
+
 import { type Clock, watchSteps } from '../../../src/base/clock.ts';
 import type { AgentReport } from '../../../src/cluster/messages/server/report.ts';
 import type { Farm, Node } from '../../../src/config/farm.ts';
@@ -10,6 +11,7 @@ import { Timekeeper } from '../../../src/features/hours/timekeeper.ts';
 import type { Progress } from '../../../src/features/rollout/progress.ts';
 import { type Rollout, rolloutSchema } from '../../../src/features/rollout/rollout.ts';
 import { RolloutRunner } from '../../../src/features/rollout/runner.ts';
+import { withReservations } from '../../../src/features/rollout/views.ts';
 import { type DrainedReservations, withQueueState } from '../../../src/features/slurm/reserved-nodes.ts';
 import { BootVersions } from '../../../src/nodes/images/boot-versions.ts';
 import {
@@ -77,7 +79,6 @@ export class ModelServer {
       bootVersions: this.versions,
       bootAction: () => 'default',
       checkPower: (nodes: readonly Node[]) => this.noteOff(nodes.filter((node) => room.bmcSaysOff(node))),
-      hasWaitingRevert: () => false,
       waitingClients: () => [],
       status: () => this.status(),
       log: () => {},
@@ -106,7 +107,7 @@ export class ModelServer {
       zones: { at: async () => ({ name: 'UTC', timeZone: '+00:00' }) },
       calendars: { at: async () => new Map() },
       read: () => disk.openings,
-      write(openings) {
+      async write(openings) {
         disk.openings = openings;
       },
       async wake(nodes) {
@@ -151,9 +152,9 @@ export class ModelServer {
       this.clock.now(),
     );
     const { batch } = this.live.published.farm;
-    const nodes = this.runner.withReservations(status.nodes, this.runner.inForce()).map((node) => ({
+    const nodes = withReservations(status.nodes, this.runner.inForce()).map((node) => ({
       ...(batch === undefined ? node : withQueueState(node, this.disk.drained)),
-      keptOn: this.timekeeper.isOpen.get(node.name),
+      keptOn: this.timekeeper.keepsOn.get(node.name),
       sleepsByQueue: batch?.sleepSeconds !== undefined,
     }));
     return { ...status, nodes };

@@ -39,3 +39,14 @@ it('a repeated roll-out does not excuse a unit that failed while its node was lo
   const setting = { fault: 'unit', firstFaulty: 0, startsAt: undefined } as const;
   return fc.assert(keepsPromises, { numRuns: 1, examples: [[setting, [...events]]] });
 });
+
+it('Slurm puts no PC to sleep just before its hours, where that would pass for a shutdown by somebody', () => {
+  const setting = {
+    fault: 'none',
+    firstFaulty: 0,
+    startsAt: 7 * 60 + 50,
+    batch: '{ queue: slurm, sleep_after: 3m }',
+  } as const;
+  const events = [{ kind: 'logout', choice: 0, minutes: 6 }] as const;
+  return fc.assert(keepsPromises, { numRuns: 1, examples: [[setting, [...events]]] });
+});

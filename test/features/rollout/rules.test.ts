@@ -135,6 +135,31 @@ describe('a bad version', () => {
     expect(farm.run(hour).current).toBe(oldVersion);
   });
 
+  it.each([
+    ['cancelled and started again', newVersion, true],
+    ['replaced by a version with the same fault', otherVersion, false],
+  ])('is not excused for a unit that fails after its roll-out is %s', (_, version, isCancelled) => {
+    const farm = new SimulatedFarm(1).run(20);
+    if (isCancelled) farm.rollout = cancel(farm.rollout, 'farm rollout cancel was run');
+    farm.rollout = begin({ version, current: oldVersion, excluded: [], now: farm.now }, farm.rollout);
+    farm.node('n1').brokenUnits = ['cups.service'];
+    expect(farm.run(hour)).toMatchObject({ current: oldVersion, rollout: { state: 'stopped' } });
+  });
+
+  it('is not excused on a node of the same batch, whose unit fails after the stop', () => {
+    const farm = new SimulatedFarm(3);
+    farm.node('n2').fault = 'unit';
+    farm.run(hour).node('n3').brokenUnits = ['gpu.service'];
+    farm.rollout = begin({ version: newVersion, current: oldVersion, excluded: ['n2'], now: farm.now }, farm.rollout);
+    expect(farm.run(hour)).toMatchObject({ current: oldVersion, rollout: { failure: { node: 'n3' } } });
+  });
+
+  it('is not excused on a node that has lost its turn, as by a typo in farm.yaml', () => {
+    const farm = new SimulatedFarm(1, { fault: 'unit' }).run(20);
+    farm.rollout = { ...farm.rollout, turns: farm.rollout.turns.map((turn) => ({ ...turn, step: 'waiting' })) };
+    expect(farm.run(hour)).toMatchObject({ current: oldVersion, rollout: { state: 'stopped' } });
+  });
+
   /** Returns a farm whose roll-out has passed n1, has stopped on n2, and is started again. n3 is idle by then. */
   function repeated(excluded: readonly string[] = []): SimulatedFarm {
     const farm = new SimulatedFarm(3);

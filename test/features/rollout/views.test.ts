@@ -5,7 +5,7 @@ import { progressOf } from '../../../src/features/rollout/progress.ts';
 import type { NodeView, Turn } from '../../../src/features/rollout/rollout.ts';
 import { advance, begin } from '../../../src/features/rollout/rules.ts';
 import { judge, lostMs, settleSeconds } from '../../../src/features/rollout/verdict.ts';
-import { type NodeFacts, viewOf } from '../../../src/features/rollout/views.ts';
+import { type NodeFacts, viewOf, withReservations } from '../../../src/features/rollout/views.ts';
 import type { AgentSummary, NodeStatus } from '../../../src/nodes/machines/status-response.ts';
 import { newVersion, oldVersion } from './simulated-farm.ts';
 
@@ -40,7 +40,12 @@ describe('a node', () => {
   it.each<[string, NodeView, NodeView['presence']]>([
     ['that reports', view({}), 'up'],
     ['that shuts down', view({ agent: { ...agent, system: 'stopping' } }), 'coming'],
-    ['that has shut down', view({ stage: 'leaving' }), 'off'],
+    ['that has long shut down', view({ stage: 'leaving', since: now - minute }), 'off'],
+    ['whose agent may only be restarting', view({ stage: 'leaving', since: now - 1000 }), 'leaving'],
+    ['that its BMC finds off', view({ stage: 'leaving', since: now, hasLostPower: true }), 'off'],
+    ['whose systemd does not answer', view({ agent: { ...agent, system: 'unknown' } }), 'stuck'],
+    ['that cannot list its failed units', view({ agent: { ...agent, system: 'degraded', failedUnits: [] } }), 'stuck'],
+    ['with a failed unit', view({ agent: { ...agent, system: 'degraded', failedUnits: ['a.service'] } }), 'up'],
     ['that boots', view({ stage: 'root', since: now - minute }), 'coming'],
     ['whose boot is stuck', view({ stage: 'root', since: now - 60 * minute }), 'unknown'],
     ['that reports a boot which does not finish', view({ stage: 'agent', since: now - 60 * minute }), 'stuck'],
@@ -125,6 +130,26 @@ it('a current version stops at the fallback of a node that merely booted it', ()
     state: 'warn',
     hint: expect.stringContaining('farm image rollback lab'),
   });
+});
+
+it('a roll-out is not done without a node whose agent may only be restarting', () => {
+  const rollout = begin({ version: newVersion, current: newVersion, excluded: [], now });
+  const states = [1000, minute].map((ago) => {
+    const nodes = [view({ stage: 'leaving', since: now - ago })];
+    return advance(rollout, { ...times, current: newVersion, isStored: true, nodes }).rollout.state;
+  });
+  expect(states).toEqual(['running', 'done']);
+});
+
+it('a node is reserved by the roll-out of its image, although it has a turn in that of its former image', () => {
+  const withTurn = (step: Turn['step']) => ({
+    ...begin({ version: newVersion, current: oldVersion, excluded: [], now }),
+    turns: [{ node: 'n1', step, since: now, misses: 0, knownFailures: [], failedTrials: 0 }],
+  });
+  const status = { name: 'n1', id: 1, address: '10.11.0.11', stage: 'up' } as const;
+  expect(withReservations([status], [withTurn('restarting'), withTurn('passed')])).toMatchObject([
+    { reserved: { isRestarting: true } },
+  ]);
 });
 
 describe('doctor', () => {

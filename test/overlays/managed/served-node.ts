@@ -45,6 +45,8 @@ export class ServedNode {
   readonly events: string[] = [];
   /** What `farm serve` answers at a mount of an image. */
   hasRoot = false;
+  /** The node's name for each boot that has carried out a revert. */
+  readonly reverts: string[] = [];
   private running: { readonly live: LiveFarm; readonly views: NodeViews } | undefined;
   private version = '';
   private unbootedNode = '';
@@ -133,6 +135,7 @@ ${more}\n`,
     const clock = { now: () => 1_800_000_000_000 };
     const views = new NodeViews(live, new Images(directory, live.published.overlay), clock, log, {
       renderAgain: () => void live.readNow(),
+      onRevert: (node) => this.reverts.push(node),
       hasRoot: async () => this.hasRoot,
       onKeyReader: (node) => void live.noteKeyReader(node),
     });

@@ -105,6 +105,7 @@ it.each([
   await node.newImage(joined(first, deleted, daemon));
   await node.boot();
   for (const path of reverted) expect(await node.read(`/${path}`)).not.toContain('own');
+  expect(node.reverts).toEqual(['n1']);
   await node.command('undo');
   await node.boot();
   for (const path of paths) expect(await node.read(`/${path}`)).toBe(joined(first, own, daemon)[path]);

@@ -10,6 +10,7 @@ import type { Progress } from '../../../../src/features/rollout/progress.ts';
 import { fetchProgress } from '../../../../src/features/rollout/requests.ts';
 import { rolloutsFile } from '../../../../src/features/rollout/store.ts';
 import { openBuildDirectory, removeBuild } from '../../../../src/image/publish.ts';
+import { dropStaged } from '../../../../src/nodes/images/change-images.ts';
 import { openBrowser } from '../../../support/browser.ts';
 import { command, farm } from '../../../support/farm-under-test.ts';
 import { makeImage } from '../../../support/made-image.ts';
@@ -132,6 +133,9 @@ describe('farm rollout', { timeout: 180_000 }, () => {
     expect(await restarts(4)).toEqual(['n4', 'n5', 'n6', 'n7']);
     await bootAndPass(['n4', 'n5', 'n6', 'n7']);
     const waiting = `the roll-out of ${version} is running: 7 of 8 running nodes have passed`;
+    await expect
+      .poll(() => farm(room.directory, 'rollout', 'status'), { timeout: 90_000, interval: 5000 })
+      .toContain('n9: off');
     const browser = await openBrowser(room.directory);
     onTestFinished(() => browser.close());
     const page = await browser.open(browser.link);
@@ -280,6 +284,7 @@ describe('farm rollout', { timeout: 180_000 }, () => {
     expect(farm(room.directory, 'unit', '--rebuild')).toMatch(/^ExecStart=.* rollout rebuild$.*^OnCalendar=Sun/ms);
 
     writeFileSync(join(room.directory, `${image}.yaml`), 'from: minimal\npakages: []\n');
+    dropStaged(room.directory, image);
     const before = current();
     expect(await runFarm('rollout', 'rebuild')).toMatchObject({
       status: 2,
