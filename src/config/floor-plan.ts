@@ -1,14 +1,21 @@
 // Reads and writes the text of room.txt, a grid of node names that mirrors the room's layout.
+
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError } from '../base/errors.ts';
 import { byteLines, isUtf8Line, unicodeText } from '../base/files/encodings.ts';
+import { refuseMany } from '../base/files/read-input.ts';
 import { printable } from '../base/printable.ts';
 import { shellWord } from '../base/shell.ts';
 
 export const planName = 'room.txt';
 export const emptyCell = '.';
 const maxBytes = 1024 * 1024;
+/** The most lines and words, which is far more than the seats of the largest farm. */
+const maxLines = 10_000;
+const maxWords = 100_000;
+/** The widest column, which is the longest name of a node. */
+const maxWidth = 63;
 
 export interface PlanLine {
   /** The row's cells (node names or dots); undefined for a comment-only line. */
@@ -16,7 +23,7 @@ export interface PlanLine {
   readonly comment: string;
 }
 
-/** Returns '' if the farm has no plan. Throws `FarmError` `plan.unreadable`. */
+/** Returns '' if the farm has no plan. Throws `FarmError` `plan.unreadable`, `file.too-large`. */
 export function readPlanText(directory: string): string {
   const file = join(directory, planName);
   const stat = statSync(file, { throwIfNoEntry: false });
@@ -25,7 +32,11 @@ export function readPlanText(directory: string): string {
     throw new FarmError('plan.unreadable', `${planName} is not a file of at most ${maxBytes} bytes`, `remove ${file}`);
   const bytes = readFileSync(file);
   const text = unicodeText(bytes);
-  if (text !== undefined) return text;
+  if (text !== undefined) {
+    refuseMany(text, planName, /\r\n?|\n/g, maxLines, 'lines');
+    refuseMany(text, planName, /\S+/g, maxWords, 'names, dots and words');
+    return text;
+  }
   const lines = byteLines(bytes);
   const index = lines.findIndex((line) => !isUtf8Line(line));
   const shown = printable(lines[index] ?? '')
@@ -64,7 +75,7 @@ export function planText(lines: PlanLine[]): string {
   for (const cells of rows) while (cells.at(-1) === emptyCell) cells.pop();
   while (lines.at(-1)?.cells?.length === 0 && lines.at(-1)?.comment === '') lines.pop();
   const width = rows.flat().reduce((widest, name) => Math.max(widest, name.length), 1);
-  return lines.map((line) => `${lineText(line, width)}\n`).join('');
+  return lines.map((line) => `${lineText(line, Math.min(width, maxWidth))}\n`).join('');
 }
 
 function lineText({ cells, comment }: PlanLine, width: number): string {

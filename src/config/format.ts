@@ -1,8 +1,9 @@
 // The number of the stored format of a farm directory, in state/format. migrations/ raises it.
-import { readFileSync } from 'node:fs';
+
 import { join } from 'node:path';
 import { FarmError, unlessError } from '../base/errors.ts';
 import { chownToDirectoryOwner } from '../base/files/owner.ts';
+import { readState } from '../base/files/read-input.ts';
 import { replaceFile } from '../base/files/replace-file.ts';
 import { stateDirectory } from './directory.ts';
 
@@ -16,7 +17,7 @@ export function formatFile(directory: string): string {
 /** Returns 0 for a farm without a number. Throws `format.unknown` for one that this version cannot open. */
 export function storedFormat(directory: string): number {
   const path = formatFile(directory);
-  const text = unlessError(['ENOENT', 'ENOTDIR'], () => readFileSync(path, 'utf8').trim()) ?? '0';
+  const text = unlessError(['ENOENT', 'ENOTDIR'], () => readState(path).trim()) ?? '0';
   if (!/^\d+$/.test(text))
     throw new FarmError('format.unknown', `${path} has no number`, 'restore that file from a backup');
   if (Number(text) <= currentFormat) return Number(text);

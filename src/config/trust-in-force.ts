@@ -1,9 +1,11 @@
 // The trust policy that the server last applied, in state/trust. Running nodes have their roots by that policy, so it
 // holds until none runs, whatever farm.yaml says.
-import { existsSync, readFileSync } from 'node:fs';
+
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError, unlessError } from '../base/errors.ts';
 import { chownToDirectoryOwner } from '../base/files/owner.ts';
+import { readState } from '../base/files/read-input.ts';
 import { replaceFile } from '../base/files/replace-file.ts';
 import { stateDirectory } from './directory.ts';
 import { trustPolicies } from './features.ts';
@@ -16,7 +18,7 @@ function trustFile(directory: string): string {
 /** Returns undefined if nothing is recorded, or if this user may not read the state. Throws `trust.unknown`. */
 export function trustInForce(directory: string): string | undefined {
   const path = trustFile(directory);
-  const name = unlessError(['ENOENT', 'ENOTDIR', 'EACCES'], () => readFileSync(path, 'utf8').trim());
+  const name = unlessError(['ENOENT', 'ENOTDIR', 'EACCES'], () => readState(path).trim());
   const known = [openTrust, ...trustPolicies()].map((policy) => policy.name);
   if (name === undefined || known.includes(name)) return name;
   throw new FarmError(

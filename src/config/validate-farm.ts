@@ -2,6 +2,7 @@
 
 import { resolve } from 'node:path';
 import { networkAddress } from '../base/addresses.ts';
+import { isObject } from '../base/json/read.ts';
 import { describeZodIssue, toValidationIssues, type ValidationIssue } from '../base/validation-errors.ts';
 import type { Checked } from '../base/yaml/file.ts';
 import { exportOptionHint } from './access-setting.ts';
@@ -17,7 +18,7 @@ import {
   policyProfileErrors,
 } from './consistency.ts';
 import { deviceErrors, removalErrors } from './devices/device-errors.ts';
-import { ownCertificate } from './directory.ts';
+import { configFile, ownCertificate } from './directory.ts';
 import { type Farm, type Network, type Node, type Profile, serverName, type UnknownPolicy } from './farm.ts';
 import { featureSettings } from './features.ts';
 import { profileFor, resolveProfiles, withFarmDefaults } from './inherit.ts';
@@ -35,7 +36,7 @@ import {
 } from './schema.ts';
 import { sharedPathErrors } from './shared.ts';
 import { openTrust } from './trust.ts';
-import { accountsOf } from './users/accounts.ts';
+import { accountsOf, refuseManyUsers } from './users/accounts.ts';
 import type { UserConfig } from './users/plain-users.ts';
 import { varsLayers } from './vars.ts';
 
@@ -55,6 +56,8 @@ export function validateFarm(
   plain: ReadonlyMap<string, NodeConfig> = new Map(),
   plainUsers: ReadonlyMap<string, UserConfig> = new Map(),
 ): Checked<Farm> {
+  const written = isObject(value) && isObject(value['users']) ? Object.keys(value['users']).length : 0;
+  refuseManyUsers(written + plainUsers.size, configFile);
   const parsed = farmSchemas().farm.safeParse(value, { error: describeZodIssue });
   if (!parsed.success) return { issues: toValidationIssues(parsed.error.issues, keysAt, placesOf, exportOptionHint) };
   const data = { ...parsed.data, profiles: withFarmDefaults(parsed.data) };

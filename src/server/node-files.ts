@@ -1,11 +1,11 @@
 // Serves per-node files over HTTP: the overlays and closed files of an in-memory root, the reinstall program, and
 // signatures.
 
+import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { gunzip } from 'node:zlib';
 import type { Ipv4 } from '../base/addresses.ts';
-import { unlessError } from '../base/errors.ts';
 import { readInput } from '../base/files/read-input.ts';
 import type { HttpResponse } from '../boot/http/responses.ts';
 import type { HttpRequest } from '../boot/http/server.ts';
@@ -68,6 +68,12 @@ export async function nodeFile(
   return version === undefined ? overlayOrProgram(sources, request, node) : closedRoot(sources, node, version);
 }
 
+/** Returns undefined unless it is a regular file, since a pipe would stop the server. Throws `file.too-large`. */
+export function readReinstallProgram(directory: string): Buffer | undefined {
+  const path = join(directory, reinstallFile);
+  return statSync(path, { throwIfNoEntry: false })?.isFile() ? readInput(path, 'data') : undefined;
+}
+
 async function overlayOrProgram(
   { live, images, ramRoots, access, sessions, streamedRoots }: NodeFileSources,
   request: HttpRequest,
@@ -84,7 +90,7 @@ async function overlayOrProgram(
     };
   const isSignature = suffix !== undefined;
   if (file?.toLowerCase() === 'reinstall') {
-    const program = unlessError(['ENOENT'], () => readInput(join(live.directory, reinstallFile), 'data'));
+    const program = readReinstallProgram(live.directory);
     const isWithheld = program !== undefined && !access.isBooting(node);
     return bytesOrSignature(live, isWithheld ? withheldProgram : program, isSignature);
   }

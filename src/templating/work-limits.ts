@@ -33,11 +33,20 @@ export function exceededLimit({ roundsAtOnce, rounds, depth, characters }: Rende
 /** The most characters in all tags of a template, and in one. The parser's time grows with them, and not with the text. */
 const maxTagCharacters = { all: 50_000, one: 2000 };
 
+/** The most blocks within each other. Each `else if` is one more, and the parser's time grows with the square. */
+const maxBlockDepth = 500;
+
 /** Throws `RenderLimitError` for a template that is too large to parse. A comment's text does not count. */
 export function refuseLargeTags(template: string): void {
   let all = 0;
+  let depth = 0;
+  const outerDepths: number[] = [];
   for (const [tag] of template.matchAll(/\\\{\{|\{\{~?!|\{\{[^}]*/g)) {
     all += tag.length;
+    if (/^\{\{~?(#|\^\s*[^\s~])/.test(tag)) outerDepths.push(depth++);
+    else if (/^\{\{~?\s*else\s+[^\s~]/.test(tag)) depth++;
+    else if (/^\{\{~?\//.test(tag)) depth = outerDepths.pop() ?? 0;
+    if (depth > maxBlockDepth) throw new RenderLimitError(`its blocks are nested more than ${maxBlockDepth} deep`);
     if (tag.length > maxTagCharacters.one)
       throw new RenderLimitError(`a tag has more than ${maxTagCharacters.one} characters`);
     if (all > maxTagCharacters.all)

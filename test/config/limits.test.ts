@@ -27,6 +27,11 @@ it.each([
   ['more than 44000 closing brackets', ']'.repeat(100_000)],
   ['more than 176000 quotation marks', '"" '.repeat(100_000)],
   ['more than 44000 anchors', '&a '.repeat(50_000)],
+  ['more than 40000 keys and list items in one line', 'a: '.repeat(175_000)],
+  [
+    'more than 30000 users',
+    `users:\n${Array.from({ length: 30_001 }, (_, at) => `  u${at}: { uid: ${70_000 + at} }\n`).join('')}`,
+  ],
   ['a line of more than 1000000 characters', `vars: { x: "${'a'.repeat(1_000_000)}" }`],
 ])('a file that has %s is refused', (what, rest) => {
   expect(() => parseFarm(head + rest, '/srv/lab')).toThrow(`farm.yaml has ${what}`);

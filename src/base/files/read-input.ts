@@ -10,6 +10,8 @@ const maxMegabytes = {
   configuration: 16,
   /** A list that another program has exported, or a program. */
   data: 64,
+  /** A file in state/ that is read whole. */
+  state: 128,
   /** A file that a recipe copies into an image. Node.js reads less than 2 GB at once. */
   copied: 2000,
 } as const;
@@ -36,6 +38,11 @@ export function readInput(file: string | 0, kind: InputKind = 'configuration'): 
   } finally {
     if (file !== 0) closeSync(fd);
   }
+}
+
+/** Reads the text of a file in state/. Throws as `readInput`. */
+export function readState(path: string): string {
+  return readInput(path, 'state').toString();
 }
 
 /** Reads a list named on the command line, or standard input for `-`. Throws as `readInput`, with the same codes. */
@@ -81,7 +88,7 @@ export function refuseLongLines(text: string, file: string, max: number): void {
     throw beyondLimit(`${file} has a line of more than ${max} characters`);
 }
 
-function beyondLimit(message: string): FarmError {
+export function beyondLimit(message: string): FarmError {
   const hint = 'check that this is the right file, and that no program has appended to it (farm docs reference/limits)';
   return new FarmError('file.too-large', message, hint);
 }

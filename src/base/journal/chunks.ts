@@ -1,10 +1,15 @@
 // Reads a journal in chunks of complete lines, since it may not fit in memory.
+
 import { closeSync, openSync, readSync } from 'node:fs';
 import { unlessError } from '../errors.ts';
+import { beyondLimit } from '../files/read-input.ts';
 import { findTail } from './tail.ts';
 
 /** Bytes read and replayed per step. A longer line makes a longer chunk. */
 const chunkBytes = 1 << 14;
+
+/** The longest line, in MB. The longest that farm writes is an order for 100,000 nodes. */
+const maxLineMegabytes = 64;
 
 const lineEnd = 0x0a;
 
@@ -17,6 +22,7 @@ export interface JournalChunk {
 /**
  * Yields the lines present when reading starts, except a torn tail. A missing file is empty. Safe while another
  * process appends. `keepsHoles` is for readers that report damaged lines and can use those behind them.
+ * Throws `file.too-large`.
  */
 export function* readJournalChunks(path: string, keepsHoles = false): Iterable<JournalChunk> {
   const fd = unlessError(['ENOENT'], () => openSync(path, 'r'));
@@ -38,6 +44,8 @@ export function* readJournalChunks(path: string, keepsHoles = false): Iterable<J
         partialLine = [];
       }
       if (end < read.length) partialLine.push(read.subarray(end));
+      if (partialLine.length * chunkBytes > maxLineMegabytes * 2 ** 20)
+        throw beyondLimit(`${path} has a line of more than ${maxLineMegabytes} MB`);
     }
   } finally {
     closeSync(fd);

@@ -39,6 +39,7 @@ import {
   type ReplacementFile,
   replayAll,
   slices,
+  withinLimit,
   write,
   writeAll,
   writeAsync,
@@ -116,8 +117,9 @@ export class Journal<Entry> {
   ): Steps<Journal<Entry>> {
     yield* preloading(() => preloadFile(path));
     let intactBytes = 0;
+    const skip = damaged && withinLimit(path, damaged);
     for (const { text, line } of readJournalChunks(path, damaged !== undefined)) {
-      replayAll(parse<Entry>(path, text, line, damaged), replay, damaged);
+      replayAll(parse<Entry>(path, text, line, skip), replay, skip);
       intactBytes += text.length;
       yield;
     }
@@ -428,8 +430,9 @@ async function openFileAsync(path: string, prefills: boolean): Promise<number> {
 
 /** Replays a journal that another process may be writing, skipping damaged lines. */
 export function replayUndamaged<Entry>(path: string, replay: (entry: Entry) => void, damaged: DamageHandler): void {
+  const skip = withinLimit(path, damaged);
   for (const { text, line } of readJournalChunks(path, true))
-    replayAll(parse<Entry>(path, text, line, damaged), replay, damaged);
+    replayAll(parse<Entry>(path, text, line, skip), replay, skip);
 }
 
 /** Yields the complete entries of a journal that another process may be writing. A missing file counts as empty. */

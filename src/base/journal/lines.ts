@@ -3,6 +3,7 @@
 import { writeSync } from 'node:fs';
 import { writeFullyAsync } from '../disk/async-fs.ts';
 import { FarmError } from '../errors.ts';
+import { beyondLimit } from '../files/read-input.ts';
 
 /** The file that will replace the journal, while it is being written. */
 export interface ReplacementFile {
@@ -63,6 +64,18 @@ export function writeAll(fd: number, bytes: Buffer, offset?: number): void {
 
 /** Called for a damaged line. The line is skipped unless the handler throws. */
 export type DamageHandler = (error: FarmError) => void;
+
+/** The most damaged lines that are skipped, which is some megabytes of noise. A file with more is no journal. */
+const maxDamagedLines = 10_000;
+
+/** Returns a handler for one reading of the file, which throws `file.too-large` after too many calls. */
+export function withinLimit(path: string, damaged: DamageHandler): DamageHandler {
+  let count = 0;
+  return (error) => {
+    if (++count > maxDamagedLines) throw beyondLimit(`${path} has more than ${maxDamagedLines} damaged lines`);
+    damaged(error);
+  };
+}
 
 function rethrow(error: FarmError): never {
   throw error;

@@ -36,6 +36,9 @@ const limits = [
 /** The longest line, which can hold 1,000 nodes as JSON. */
 const maxLineLength = 1_000_000;
 
+/** The most keys and list items in one line, for the same nodes. The parser is slowest on such lines. */
+const maxItemsInLine = 40_000;
+
 /**
  * Parses `text`; `file` is used in messages. `prepare` may modify the document before `check` validates its plain
  * value. A text that is refused is read again with plain line ends and spaces. Throws `file.too-large`.
@@ -59,6 +62,8 @@ function readExactly<Data>(
 ): YamlFile<Data> {
   for (const [pattern, max, what] of limits) refuseMany(text, file, pattern, max, what);
   refuseLongLines(text, file, maxLineLength);
+  for (const line of text.length > maxItemsInLine ? text.split('\n') : [])
+    refuseMany(line, file, /: |,/g, maxItemsInLine, 'keys and list items in one line');
   const lines = new LineCounter();
   // The parser's duplicate key check is quadratic and takes seconds for thousands of nodes.
   const document = parseDocument(text, {

@@ -1,7 +1,6 @@
 // farm boot: shows or sets persistent and one-shot boot actions.
 
 import { randomUUID } from 'node:crypto';
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { Command } from 'commander';
 import { FarmError } from '../../base/errors.ts';
@@ -12,7 +11,7 @@ import { missingMemtest } from '../../doctor/images/missing-loaders.ts';
 import { Images } from '../../image-store/images.ts';
 import { listActions, submitActionCommand } from '../../nodes/machines/action-commands.ts';
 import { selectNodes } from '../../nodes/select-nodes.ts';
-import { reinstallFile } from '../../server/node-files.ts';
+import { readReinstallProgram, reinstallFile } from '../../server/node-files.ts';
 import { type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
 import { farmDirectory } from '../options.ts';
 import { printWarnings } from '../print-warnings.ts';
@@ -61,10 +60,10 @@ async function setBootAction(
     );
   const selected = selectNodes(loadFarm(directory), nodes, exclude);
   if (action === 'memtest') requireMemtest(directory, selected);
-  if (action === 'reinstall' && !existsSync(join(directory, reinstallFile))) {
+  if (action === 'reinstall' && readReinstallProgram(directory) === undefined) {
     throw new FarmError(
       'action.reinstall',
-      `there is nothing to reinstall with, because ${join(directory, reinstallFile)} is missing`,
+      `there is nothing to reinstall with, because ${join(directory, reinstallFile)} is missing, or is no file`,
       'create that file; it is the program that the nodes run to reinstall',
     );
   }

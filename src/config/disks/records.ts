@@ -1,10 +1,11 @@
 // Remembers the disks that the server and backups have seen, since not every disk is in fstab.
 
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError, unlessError, unlessGone, WireError } from '../../base/errors.ts';
 import { examined } from '../../base/files/mounts.ts';
 import { chownToDirectoryOwner, makeOwnedDirectory } from '../../base/files/owner.ts';
+import { readState } from '../../base/files/read-input.ts';
 import { replaceFile } from '../../base/files/replace-file.ts';
 import { readJson } from '../../base/json/read.ts';
 import { anyList, anyText, integer, objectParser, optional, text } from '../../base/json/schemas.ts';
@@ -34,7 +35,7 @@ export const noRecords: DiskRecords = { mounts: [], parts: [] };
 
 export function readRecords(directory: string): DiskRecords {
   const path = recordsPath(directory);
-  const json = unlessError(['ENOENT', 'EACCES'], () => readFileSync(path, 'utf8'));
+  const json = unlessError(['ENOENT', 'EACCES'], () => readState(path));
   if (json === undefined) return noRecords;
   try {
     return readJson(json, readDisks);

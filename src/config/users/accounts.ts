@@ -1,5 +1,7 @@
 // Validates `users:` and `groups:` in farm.yaml. See src/users/README.md.
+
 import * as z from 'zod';
+import { beyondLimit } from '../../base/files/read-input.ts';
 import { didYouMean, type ValidationIssue } from '../../base/validation-errors.ts';
 import { firstId, isReservedId, lastId } from '../../cluster/user-ids.ts';
 import { parseSize } from '../quantities.ts';
@@ -192,4 +194,12 @@ function duplicateGroupErrors(
       },
     ];
   });
+}
+
+/** The most users of a farm, which is three times those of the largest one that was measured. */
+export const maxUsers = 30_000;
+
+/** Throws `file.too-large`. */
+export function refuseManyUsers(count: number, file: string): void {
+  if (count > maxUsers) throw beyondLimit(`${file} has more than ${maxUsers} users`);
 }

@@ -1,9 +1,10 @@
 // Records backup locations and the last result in state/backup, and checks them for `farm doctor`.
 
-import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage, systemCode, unlessError, WireError } from '../../base/errors.ts';
 import { chownToDirectoryOwner } from '../../base/files/owner.ts';
+import { readState } from '../../base/files/read-input.ts';
 import { readJson } from '../../base/json/read.ts';
 import { integer, objectParser, text } from '../../base/json/schemas.ts';
 import { shellWord } from '../../base/shell.ts';
@@ -59,7 +60,7 @@ export function isNewPlace(directory: string, location: string): boolean {
 }
 
 export function usedRepositories(directory: string): readonly string[] {
-  const places = existsSync(placesFile(directory)) ? readFileSync(placesFile(directory), 'utf8').split('\n') : [];
+  const places = existsSync(placesFile(directory)) ? readState(placesFile(directory)).split('\n') : [];
   const last = lastBackup(directory);
   return last === undefined ? places : [...places, last.to];
 }
@@ -71,7 +72,7 @@ function lastBackup(directory: string): LastBackup | undefined {
 function readRecord(path: string): LastBackup | undefined {
   if (!existsSync(path)) return undefined;
   try {
-    return readJson(readFileSync(path, 'utf8'), readLastBackup);
+    return readJson(readState(path), readLastBackup);
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
     return undefined; // treat as missing: the next backup rewrites the file

@@ -1,8 +1,9 @@
 // state/hours.json: the last opening in which each node was on. Without it, a server that restarts would wake the PCs
 // that people have switched off.
-import { readFileSync } from 'node:fs';
+
 import { join } from 'node:path';
 import { unlessError, WireError } from '../../base/errors.ts';
+import { readState } from '../../base/files/read-input.ts';
 import { readJson } from '../../base/json/read.ts';
 import { objectParser, optional, recordOf, text } from '../../base/json/schemas.ts';
 import { stateDirectory } from '../../config/directory.ts';
@@ -23,7 +24,7 @@ function pathIn(directory: string): string {
 
 /** Throws an error that names the file if it is damaged. */
 export function readOpenings(directory: string): Openings {
-  const stored = unlessError(['ENOENT'], () => readFileSync(pathIn(directory), 'utf8'));
+  const stored = unlessError(['ENOENT'], () => readState(pathIn(directory)));
   try {
     return stored === undefined ? { wasOnIn: {} } : readJson(stored, readStored);
   } catch (error) {

@@ -1,8 +1,10 @@
 // The two files through which `farm serve` and `farm nfsd` agree on what the kernel exports.
-import { existsSync, readFileSync, realpathSync, rmSync } from 'node:fs';
+
+import { existsSync, realpathSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import * as z from 'zod/mini';
 import { FarmError, unlessGone, WireError } from '../../base/errors.ts';
+import { readState } from '../../base/files/read-input.ts';
 import { replaceFile } from '../../base/files/replace-file.ts';
 import { readJson } from '../../base/json/read.ts';
 import {
@@ -55,7 +57,7 @@ export function planFile(farm: string): string {
 
 /** Throws `nfsd.damaged`. */
 export function readPlan(farm: string): Plan {
-  const json = unlessGone(() => readFileSync(planFile(farm), 'utf8'));
+  const json = unlessGone(() => readState(planFile(farm)));
   try {
     return json === undefined ? emptyPlan : readJson(json, planSchema);
   } catch (error) {
@@ -97,7 +99,7 @@ export function writeClaim(run: string, farm: string, paths: readonly string[]):
 
 /** Returns the paths of this farm that nfsd may be serving. */
 export function claimedPaths(run: string, farm: string): readonly string[] {
-  const json = unlessGone(() => readFileSync(join(run, 'claim.json'), 'utf8'));
+  const json = unlessGone(() => readState(join(run, 'claim.json')));
   const claim = json === undefined ? undefined : readJson(json, claimSchema);
   return claim?.farm === realpathSync(farm) ? claim.paths : [];
 }

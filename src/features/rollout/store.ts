@@ -1,8 +1,9 @@
 // Reads the feature's files in state/. The server alone writes the roll-outs, and `farm rollout rebuild` the rebuilds.
-import { readFileSync } from 'node:fs';
+
 import { join } from 'node:path';
 import * as z from 'zod';
 import { FarmError, unlessError, WireError } from '../../base/errors.ts';
+import { readState } from '../../base/files/read-input.ts';
 import { readJson } from '../../base/json/read.ts';
 import { parser } from '../../base/json/schemas.ts';
 import { shellWord } from '../../base/shell.ts';
@@ -46,7 +47,7 @@ export function readRebuilds(directory: string): readonly Rebuild[] {
 }
 
 function readList<Item>(path: string, parse: (value: unknown) => readonly Item[]): readonly Item[] {
-  const text = unlessError(['ENOENT'], () => readFileSync(path, 'utf8'));
+  const text = unlessError(['ENOENT'], () => readState(path));
   try {
     return text === undefined ? [] : readJson(text, parse);
   } catch (error) {

@@ -10,6 +10,7 @@ import { ProgramError, run } from '../../base/processes.ts';
 import type { Farm } from '../../config/farm.ts';
 import { type ConfLine, confLines, lineError, Settings } from './conf-lines.ts';
 import type { KnownHardware } from './known-hardware.ts';
+import { readOwnFiles } from './own-files.ts';
 import { type BatchPaths, batchPaths } from './paths.ts';
 import { commandScripts, commandsConf, commandsConfText, slurmCommandArgs } from './slurm-commands.ts';
 import { type Files, type SlurmConfiguration, slurmConfiguration } from './slurm-conf.ts';
@@ -62,7 +63,7 @@ export class Configuration {
   async write(farm: Farm, images: SlurmImages, known: KnownHardware): Promise<boolean> {
     const { own, rendered, commands } = this.paths;
     syncFiles(commands, commandScripts(farm.directory, images));
-    const ownFiles = readFiles(own);
+    const ownFiles = readOwnFiles(own);
     const configuration = slurmConfiguration(farm, images.nodes, known, ownFiles);
     const files = new Map(configuration.files)
       .set(commandsConf, commandsConfText(farm.directory, images))

@@ -1,6 +1,8 @@
 // Persists each node's CPUs and memory, to configure powered-off nodes in Slurm and detect lost hardware.
-import { existsSync, readFileSync } from 'node:fs';
+
+import { existsSync } from 'node:fs';
 import { FarmError, WireError } from '../../base/errors.ts';
+import { readState } from '../../base/files/read-input.ts';
 import { replaceFile } from '../../base/files/replace-file.ts';
 import { readJson } from '../../base/json/read.ts';
 import { parser, recordOf } from '../../base/json/schemas.ts';
@@ -40,7 +42,7 @@ export function hardwareOfNode(known: KnownHardware, node: Node): Hardware | und
 export function readKnownHardware(path: string): KnownHardware {
   if (!existsSync(path)) return new Map();
   try {
-    return readJson(readFileSync(path, 'utf8'), (value) => new Map(Object.entries(readFile(value))));
+    return readJson(readState(path), (value) => new Map(Object.entries(readFile(value))));
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
     throw new FarmError(

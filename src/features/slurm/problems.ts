@@ -1,8 +1,9 @@
 // Records failed steps and munge rejections for `farm doctor`.
 
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import * as z from 'zod/mini';
 import { errorMessage, FarmError, WireError } from '../../base/errors.ts';
+import { readState } from '../../base/files/read-input.ts';
 import { replaceFile } from '../../base/files/replace-file.ts';
 import { readJson } from '../../base/json/read.ts';
 import { anyList, anyText, listOf, nonNegative, objectParser, optional, text } from '../../base/json/schemas.ts';
@@ -87,7 +88,7 @@ export class ProblemRecorder {
 export function readBatchProblems(path: string): RecordedProblems {
   if (!existsSync(path)) return { failures: [], refusals: [] };
   try {
-    return readJson(readFileSync(path, 'utf8'), readProblems);
+    return readJson(readState(path), readProblems);
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
     throw new FarmError('batch.damaged', `${path} is damaged (${error.message})`, 'remove the file', error);

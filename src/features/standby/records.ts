@@ -1,9 +1,10 @@
 // What a server with a standby keeps in state/standby: its term, its standby, and whether another has taken over.
 
-import { existsSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { FarmError, WireError } from '../../base/errors.ts';
 import { chownToDirectoryOwner, makeOwnedDirectory } from '../../base/files/owner.ts';
+import { readState } from '../../base/files/read-input.ts';
 import { replaceFile } from '../../base/files/replace-file.ts';
 import { readJson } from '../../base/json/read.ts';
 import { anyList, integer, object, objectParser, optional, text } from '../../base/json/schemas.ts';
@@ -49,7 +50,7 @@ export class RecordFile<Value> {
   read(): Value | undefined {
     if (!this.exists()) return undefined;
     try {
-      return readJson(readFileSync(this.path, 'utf8'), this.parse);
+      return readJson(readState(this.path), this.parse);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
       const hint = 'make sure that only one machine serves, delete the file, and run: farm standby init HOST';

@@ -38,6 +38,9 @@ export interface StreamedMember extends TarMember {
 /** The most bytes of extended headers for one member. Linux allows 64 KiB per attribute, and files have few. */
 const maxExtendedHeaderBytes = 1 << 20;
 
+/** The most bytes of extended headers in an archive. They are parsed, and attributes are kept in memory. */
+const extendedBudget = { initial: 16 << 20, forEachMember: 1024 };
+
 const kinds: ReadonlyMap<string, TarEntry['kind']> = new Map([
   ...(['0', '\0', '7', 'S'] as const).map((flag) => [flag, 'file'] as const),
   ['1', 'link'],
@@ -73,14 +76,18 @@ export async function* readTar(source: AsyncIterable<Uint8Array>): AsyncGenerato
 async function* members(blocks: BlockReader): AsyncGenerator<StreamedMember> {
   const globals = new Map<string, string>();
   let extra = emptyExtendedHeader;
+  let budget = extendedBudget.initial;
   for (;;) {
     const offset = blocks.offset;
+    if (budget < 0) throw new WireError('tar.extra', offset, 'far more names and attributes than its members can need');
     const header = await blocks.next();
     if (header === undefined || header.every((byte) => byte === 0)) return;
     verifyChecksum(header, offset);
     const flag = header.toString('latin1', 156, 157);
     if (flag === 'x' || flag === 'X' || flag === 'g' || flag === 'L' || flag === 'K') {
-      extra = addExtra(extra, globals, flag, await body(blocks, numeric(header, 124, 12, offset), offset), offset);
+      const bytes = await body(blocks, numeric(header, 124, 12, offset), offset);
+      budget -= Math.max(bytes.length, blockBytes / 2);
+      extra = addExtra(extra, globals, flag, bytes, offset);
       continue;
     }
     if (flag === 'V') {
@@ -88,6 +95,7 @@ async function* members(blocks: BlockReader): AsyncGenerator<StreamedMember> {
       continue;
     }
     const records = globals.size === 0 ? extra.records : new Map([...globals, ...extra.records]);
+    budget += extendedBudget.forEachMember - bytesOf(globals);
     const member = readMember(header, flag, { ...extra, records }, offset);
     extra = emptyExtendedHeader;
     yield* streamMember(blocks, member, header, flag, records, offset);
@@ -172,10 +180,14 @@ function addExtra(
   const records = paxRecords(bytes, offset);
   if (flag !== 'g') return { ...extra, records };
   for (const [key, value] of records) globals.set(key, value);
-  if ([...globals].reduce((sum, [key, value]) => sum + key.length + value.length, 0) > maxExtendedHeaderBytes) {
+  if (bytesOf(globals) > maxExtendedHeaderBytes) {
     throw new WireError('tar.extra', offset, `more than ${maxExtendedHeaderBytes} bytes of global pax records`);
   }
   return extra;
+}
+
+function bytesOf(records: ReadonlyMap<string, string>): number {
+  return records.entries().reduce((sum, [key, value]) => sum + key.length + value.length, 0);
 }
 
 function readMember(

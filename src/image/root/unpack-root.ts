@@ -66,6 +66,6 @@ async function put(writer: RootWriter, path: string, member: StreamedMember, opt
 
 /** Turns `./usr/bin/` into `usr/bin`, and `./` into `.`. */
 function normalise(path: string): string {
-  const trimmed = path.replace(/^(\.?\/)+/, '').replace(/\/+$/, '');
+  const trimmed = path.replace(/^(\.?\/)+/, '').replace(/(?<!\/)\/+$/, '');
   return trimmed === '' ? '.' : trimmed;
 }

@@ -1,12 +1,12 @@
 // Remembers every line that the overlays have had in the files of line-rules.ts. That tells the farm's former lines
 // from a node's own, however the node has rewritten its copy, and however long it was switched off.
 
-import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { unlessMissing } from '../../base/disk/async-fs.ts';
 import { errorMessage, FarmError, systemCode, unlessGone, WireError } from '../../base/errors.ts';
 import { chownToDirectoryOwner, makeOwnedDirectory } from '../../base/files/owner.ts';
+import { readState } from '../../base/files/read-input.ts';
 import { replaceFile } from '../../base/files/replace-file.ts';
 import { readJson } from '../../base/json/read.ts';
 import { anyList, anyText, integerIn, objectParser, recordOf } from '../../base/json/schemas.ts';
@@ -50,7 +50,7 @@ export function rememberGivenLines(directory: string, overlay: readonly OverlayF
   try {
     const files = parseRecord(
       path,
-      unlessGone(() => readFileSync(path, 'utf8')),
+      unlessGone(() => readState(path)),
     );
     if (!addLines(files, overlay)) return [];
     makeOwnedDirectory(stateDirectory(directory), 0o700);

@@ -2,11 +2,12 @@
 //
 // A limit counts as full once it has refused a change, and a new process knows of no refusal. So each process records
 // them in a file. The next one shows them as they were, until it has opened their trees, which then judge them afresh.
-import { readFileSync } from 'node:fs';
+
 import { rename, rm, writeFile } from 'node:fs/promises';
 import * as z from 'zod/mini';
 import { SharedRun } from '../../base/disk/shared-run.ts';
 import { errorMessage, unlessGone } from '../../base/errors.ts';
+import { readState } from '../../base/files/read-input.ts';
 import { readJson } from '../../base/json/read.ts';
 import { anyText, integer, listParser, nonNegative, object, optional, text } from '../../base/json/schemas.ts';
 import type { Log } from '../../base/log.ts';
@@ -83,7 +84,7 @@ export class FullLimits {
   private read(index: number): ReturnType<typeof readRecords> {
     const path = nfsFullLimits(this.options.live.directory, index);
     try {
-      return readJson(unlessGone(() => readFileSync(path, 'utf8')) ?? '[]', readRecords);
+      return readJson(unlessGone(() => readState(path)) ?? '[]', readRecords);
     } catch (error) {
       this.logError(`${path}: ${errorMessage(error)}`);
       return [];

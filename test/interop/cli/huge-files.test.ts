@@ -37,7 +37,7 @@ it.each([
 it.each([
   ['more than 1000000 lines', '\n'.repeat(1_000_001)],
   ['more than 1000 lines that are no LDIF', `dn: a\n${'x\n'.repeat(1001)}`],
-  ['more than 100000 lines', 'Ann,Lee\n'.repeat(100_001)],
+  ['more than 60000 lines', 'Ann,Lee\n'.repeat(60_001)],
   ['more than 2000000 cells', `${','.repeat(999)}\n`.repeat(2100)],
   ['a line of more than 1000000 characters', 'a'.repeat(1_000_001)],
 ])('a list of users with %s is refused', (what, text) => {

@@ -1,9 +1,11 @@
 // The records of directories that were replaced by something which lacks files. They outlast the server that has
 // noticed it, so that the next one does not serve an outdated copy (src/roots/README.md#replaced-directories).
-import { lstatSync, readdirSync, readFileSync, readlinkSync, rmSync } from 'node:fs';
+
+import { lstatSync, readdirSync, readlinkSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError, unlessError, unlessGone, WireError } from '../../../base/errors.ts';
 import { examined } from '../../../base/files/mounts.ts';
+import { readState } from '../../../base/files/read-input.ts';
 import { readJson } from '../../../base/json/read.ts';
 import {
   anyList,
@@ -113,7 +115,7 @@ export function outdatedCopies(farm: string): readonly OutdatedCopy[] {
 
 function recordIn(file: string): OutdatedRecord | undefined {
   try {
-    return unlessGone(() => readJson(readFileSync(file, 'utf8'), readRecord));
+    return unlessGone(() => readJson(readState(file), readRecord));
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
     const hint = 'check that each disk which was replaced has all its files, and then delete that record';

@@ -1,10 +1,11 @@
 // Reads and writes the files of state/accounts, which remember what farm.yaml no longer says. Whoever writes them holds
 // the lock of farm.yaml.
-import { readFileSync } from 'node:fs';
+
 import { dirname, join } from 'node:path';
 import * as z from 'zod';
 import { FarmError, unlessGone } from '../../../base/errors.ts';
 import { chownToDirectoryOwner, makeOwnedDirectory } from '../../../base/files/owner.ts';
+import { readState } from '../../../base/files/read-input.ts';
 import { replaceFile } from '../../../base/files/replace-file.ts';
 import { shellWord } from '../../../base/shell.ts';
 import { stateDirectory } from '../../directory.ts';
@@ -15,7 +16,7 @@ export function historyPath(directory: string, ...names: readonly string[]): str
 
 /** Returns undefined if there is no such file. Throws `users.history` and system errors. */
 export function readRecord<Value>(path: string, schema: z.ZodType<Value>): Value | undefined {
-  const text = unlessGone(() => readFileSync(path, 'utf8'));
+  const text = unlessGone(() => readState(path));
   try {
     // biome-ignore lint/plugin/jsonParse: a schema validates it
     return text === undefined ? undefined : schema.parse(JSON.parse(text));

@@ -2,12 +2,12 @@
 // one that she never got. Receipts hold uids and digests, but no names.
 
 import { createHash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import * as z from 'zod';
 import { FarmError, unlessError } from '../../../base/errors.ts';
 import { listDirectory } from '../../../base/files/list-directory.ts';
 import { chownToDirectoryOwner, makeOwnedDirectory } from '../../../base/files/owner.ts';
+import { readState } from '../../../base/files/read-input.ts';
 import { refuseMounts, removeTree } from '../../../base/files/remove-tree.ts';
 import { replaceFile } from '../../../base/files/replace-file.ts';
 import { readJson } from '../../../base/json/read.ts';
@@ -84,7 +84,7 @@ function receiptsDirectory(farm: string): string {
 }
 
 function readReceipts(file: string): ReceiptsByUid {
-  const text = unlessError(['ENOENT'], () => readFileSync(file, 'utf8'));
+  const text = unlessError(['ENOENT'], () => readState(file));
   if (text === undefined) return {};
   try {
     return readJson(text, (value) => fileSchema.parse(value)).pupils;

@@ -2,6 +2,7 @@
 
 import { FarmError } from '../../../base/errors.ts';
 import { refuseLongLines, refuseMany } from '../../../base/files/read-input.ts';
+import { maxUsers, refuseManyUsers } from '../../../config/users/accounts.ts';
 import { listText } from '../../../nodes/import/list-text.ts';
 import type { Decoding } from '../../../nodes/import/unknown-encoding.ts';
 import type { Person } from '../../../users/person.ts';
@@ -22,11 +23,8 @@ export interface ListOptions extends ClassListOptions, Omit<Decoding, 'censor'> 
   readonly shadow?: ListFile | undefined;
 }
 
-/**
- * The most lines of a list. That is ten times the users of the largest farm that was measured, and for LDIF, 100 lines
- * for each of its 10,000.
- */
-const maxLines = { csv: 100_000, passwd: 100_000, ldif: 1_000_000 } as const satisfies Record<UserListFormat, number>;
+/** The most lines of a list: two for each user of the largest farm, and for LDIF, 100 for each of 10,000. */
+const maxLines = { csv: 2 * maxUsers, passwd: 2 * maxUsers, ldif: 1_000_000 } satisfies Record<UserListFormat, number>;
 /** The most cells of a table: 200 columns for each of 10,000 pupils. Every possible separator counts. */
 const maxCells = 2_000_000;
 /** The longest line, which can hold a photo in LDIF. */
@@ -65,6 +63,7 @@ export function readUserList({ bytes, source }: ListFile, options: ListOptions):
       : format === 'ldif'
         ? readLdif(text, source)
         : readClassList(text, source, options);
+  refuseManyUsers(people.length, source);
   if (people.length > 0) return { people, notes: [...letterNotes(people), ...notes] };
   throw new FarmError(
     'import.empty',
