@@ -1,6 +1,9 @@
 // The recorded lesson.
 import type { Call } from '../storm/calls.ts';
 
+/** The unit of a block device's reads. */
+export const sectorBytes = 512;
+
 export type Phase = 'boot' | 'desktop' | 'firefox' | 'writer';
 
 export interface RecordedImage {

@@ -3,9 +3,9 @@ import { readFileSync } from 'node:fs';
 import { readCalls } from '../nfs/capture.mjs';
 import { decodeOperations } from '../nfs/decode.mjs';
 import { bundle } from '../support/bundle.mjs';
+import { sectorBytes } from './lesson.ts';
 import { writeBlocks, writeCalls, writeImage } from './recording.mjs';
 
-const sectorBytes = 512;
 /** An event of include/trace/events/block.h for a read of nbd0, whose device number is 43,0. */
 const readEvent = /(\d+\.\d+): block_rq_(issue|complete): 43,0 R\w* .*?\(\) (\d+) \+ (\d+) /g;
 

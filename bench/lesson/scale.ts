@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import { type Call, type RootCalls, scaleCalls, withPack } from '../storm/calls.ts';
 import { sum } from '../storm/usage.ts';
 import { forMadeUpFiles } from './files.ts';
-import type { BlockRead, Lesson, Phase, Step } from './lesson.ts';
+import { type BlockRead, type Lesson, type Phase, type Step, sectorBytes } from './lesson.ts';
 
 /** The unit in which the squashfs is kept or left out. It holds many pieces, so most runs of reads stay whole. */
 const stripeBytes = 2 ** 21;
@@ -22,19 +22,42 @@ export interface ScaledLesson {
 const stripeOf = ({ offset }: BlockRead): number => Math.floor(offset / stripeBytes);
 const bytesOf = (reads: readonly BlockRead[]): number => sum(reads.map(({ bytes }) => bytes));
 
-export function scaleLesson({ image, steps }: Lesson, scale: number): ScaledLesson {
+/** Returns the reads that `keeps` accepts. Each overlaps only with those that it overlapped with before. */
+function only(reads: readonly BlockRead[], keeps: (read: BlockRead) => boolean): BlockRead[] {
+  const isKept = reads.map(keeps);
+  const overlapOf = (index: number, { overlap }: BlockRead): number =>
+    isKept.slice(index + 1, index + 1 + overlap).filter(Boolean).length;
+  return reads.flatMap((read, index) => (isKept[index] ? [{ ...read, overlap: overlapOf(index, read) }] : []));
+}
+
+/**
+ * Leaves out the reads that bring nothing new. Each PC answers those from its own memory, on its own CPU. Here they
+ * would all share one, and would count in the size of a phase.
+ */
+function withoutRepeats(steps: readonly Step[]): Step[] {
+  const seen = new Set<number>();
+  const isNew = ({ offset, bytes }: BlockRead): boolean => {
+    const before = seen.size;
+    for (let at = offset; at < offset + bytes; at += sectorBytes) seen.add(at / sectorBytes);
+    return seen.size > before;
+  };
+  return steps.map((step) => ({ ...step, blocks: only(step.blocks, isNew) }));
+}
+
+export function scaleLesson({ image, steps: recorded }: Lesson, scale: number): ScaledLesson {
+  const steps = withoutRepeats(recorded);
   const kept = chooseStripes(steps, Math.ceil(image.bytes.squashfs / stripeBytes), scale);
   const places = new Map(kept.map((stripe, index) => [stripe, index * stripeBytes]));
-  const move = (read: BlockRead): BlockRead[] => {
-    const place = places.get(stripeOf(read));
-    return place === undefined ? [] : [{ ...read, offset: place + (read.offset % stripeBytes) }];
-  };
+  const move = (read: BlockRead): BlockRead => ({
+    ...read,
+    offset: (places.get(stripeOf(read)) ?? 0) + (read.offset % stripeBytes),
+  });
   const packed = new Set(image.packedPaths);
   const isFromServer = ({ operation, path }: Call): boolean => operation !== 'read' || !packed.has(path);
   const scaled = (calls: readonly Call[]): Call[] => forMadeUpFiles(scaleCalls(calls, scale));
   const scaledSteps = steps.map(({ phase, blocks, calls }) => ({
     phase,
-    blocks: blocks.flatMap(move),
+    blocks: only(blocks, (read) => places.has(stripeOf(read))).map(move),
     calls: {
       plain: scaled(calls),
       withPack: scaled(phase === 'boot' ? withPack(calls, image.packedPaths) : calls.filter(isFromServer)),
