@@ -41,9 +41,17 @@ export function table(results: readonly SideResult[], pcs: number, scale: number
     const ratios = results.map(({ rounds }) => (median(rounds.map(of)) / median(peer.rounds.map(of))).toFixed(3));
     return [values, ['÷ peer', ...ratios]];
   });
+  return markdownTable(
+    results.map(({ name }) => name),
+    lines,
+  );
+}
+
+/** Each line has a title, and then a figure for each side. */
+export function markdownTable(sides: readonly string[], lines: readonly (readonly string[])[]): string {
   const head = [
-    ['', ...results.map(({ name }) => name)],
-    ['---', ...results.map(() => '---:')],
+    ['', ...sides],
+    ['---', ...sides.map(() => '---:')],
   ];
   return [...head, ...lines].map((cells) => `| ${cells.join(' | ')} |`).join('\n');
 }

@@ -14,6 +14,7 @@
 //   limit. It divides neither the size of pieces nor the product's timeouts, so use the smallest that leaves this
 //   machine's CPUs some idle time. farm-pack keeps what it reads, so each PC needs 400 MB of memory, divided by this.
 // --timeout: the seconds after which a round fails
+// --alone: instead of replaying, times one PC with the classroom image in QEMU
 // --record: instead of replaying, boots the classroom image in QEMU and writes the sides' files in bench/lesson/recording/
 // --smoke: a few PCs, and a small part of the lesson
 import { between, flag, listOf, oneOf, readOptions } from '../../scripts/options.mjs';
@@ -33,14 +34,20 @@ const { values } = readOptions(import.meta.url, {
   rounds: { type: 'string', default: isSmoke ? '1' : '3', check: between(1, 20) },
   scale: { type: 'string', default: isSmoke ? '20' : '10', check: between(1, 100) },
   timeout: { type: 'string', default: isSmoke ? '150' : '3600', check: between(1, 86_400) },
+  alone: flag,
   record: flag,
   smoke: flag,
 });
 const sides = /** @type {import('./bench.ts').Options['sides']} */ ([...new Set(values.sides.split(','))]);
 
-if (values.record) {
-  await prepare({ needsRoot: true, packages: [...bootPackages, 'tcpdump', 'x11-utils'], images: ['classroom'] });
-  await record(sides);
+if (values.record || values.alone) {
+  const packages = [...bootPackages, ...stormPackages, 'tcpdump', 'x11-utils'];
+  await prepare({ needsRoot: true, packages, images: ['classroom'] });
+  if (values.record) await record(sides);
+  else {
+    const { benchAlone } = /** @type {typeof import('./alone.ts')} */ (await import(await bundle('lesson/alone')));
+    await benchAlone({ sides, rounds: Number(values.rounds) });
+  }
   process.exit(0);
 }
 
