@@ -121,7 +121,7 @@ function rootOf(
   const packed = kind === 'nfs' ? undefined : packedRoot?.(image);
   if (kind === 'stream' && packed?.isPublic && packed.piecesSha256 !== undefined)
     return { kind, file: packed.file, piecesSha256: packed.piecesSha256 };
-  // A version that cannot be streamed is read by NFS, so that its room still boots. Doctor names the cause.
+  // A version that cannot be streamed is read by NFS, so that its room still boots. The status names the cause.
   if (kind !== 'ram') return hasPieces(bootPackFile) ? { kind: 'nfs', pack: bootPackFile } : { kind: 'nfs' };
   if (packed === undefined) return undefined;
   const { isPublic, piecesSha256: _, ...file } = packed;

@@ -1,10 +1,13 @@
-// Finds what in a farm a streamed root could not hold. Nodes with `root: stream` then boot from an NFS root that forgets.
+// Finds what keeps a root from being streamed. Nodes with `root: stream` then boot from an NFS root that forgets.
+import { FarmError } from '../base/errors.ts';
 import type { Farm, Profile } from '../config/farm.ts';
 import { usersWithPrivateHomes } from '../config/users/private-homes.ts';
 import { maxOverlayBytes } from '../image/build/overlay-files.ts';
+import type { Images, PackedRoot } from '../image-store/images.ts';
 import type { OverlayFile } from '../vfs/graft.ts';
+import type { StatusProblem } from './machines/status.ts';
 
-export interface StreamObstacle {
+interface StreamObstacle {
   readonly reason: string;
   readonly hint: string;
 }
@@ -29,5 +32,46 @@ export function streamObstacle(
   return {
     reason: `the overlays have more than ${maxOverlayBytes / 2 ** 20} MiB`,
     hint: "add large files to the image's recipe instead",
+  };
+}
+
+/** Returns a problem for each reason for which nodes of these profiles get an NFS root. */
+export function unstreamedProblems(
+  { farm, overlay }: { readonly farm: Farm; readonly overlay: readonly OverlayFile[] },
+  profiles: readonly Profile[],
+  images: Pick<Images, 'current' | 'packedRoot'>,
+): readonly StatusProblem[] {
+  const problems = new Map<string, StatusProblem>();
+  for (const profile of new Set(profiles)) {
+    if (profile.root !== 'stream') continue;
+    const obstacle = streamObstacle(farm, profile, overlay) ?? obstacleIn(images, profile.image);
+    if (obstacle === undefined) continue;
+    const reason = `${obstacle.reason}, so nodes with \`root: stream\` boot from an NFS root, which is slower`;
+    problems.set(reason, { check: `image ${profile.image}`, reason, hint: obstacle.hint });
+  }
+  return [...problems.values()];
+}
+
+function obstacleIn(images: Pick<Images, 'current' | 'packedRoot'>, image: string): StreamObstacle | undefined {
+  const version = images.current(image);
+  try {
+    return version === undefined ? undefined : lackOf(image, images.packedRoot(version));
+  } catch (error) {
+    // The check of built images reports it.
+    if (error instanceof FarmError && error.code === 'image.damaged') return undefined;
+    throw error;
+  }
+}
+
+function lackOf(image: string, root: PackedRoot | undefined): StreamObstacle | undefined {
+  if (root?.piecesSha256 === undefined)
+    return {
+      reason: `${image} has no initramfs with farm-pack and the module nbd of Linux 5.7 or newer`,
+      hint: `give it such a kernel, or if it has one, run as root: farm image update ${image}`,
+    };
+  if (root.isPublic) return undefined;
+  return {
+    reason: `${image} has files in its squashfs that not everybody may read`,
+    hint: `remove large files from places such as /root (farm docs images/building#closed-files): farm image shell ${image}`,
   };
 }

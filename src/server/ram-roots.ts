@@ -212,7 +212,7 @@ function describeNotes({ kept, replaced, large = [], failure }: OverlayRequest['
   if (isOversized)
     notes.push({
       message:
-        'the overlays are too large for a root in RAM, which follows only accounts and keys, and with root: ram cannot boot again',
+        'the overlays are too large for a root in RAM, so it follows only accounts and keys; with root: stream its next boot is by NFS, and with root: ram that boot fails',
       hint: () => "add large files to the image's recipe instead, or boot these nodes with root: nfs",
     });
   if (failure?.startsWith('/') === true)

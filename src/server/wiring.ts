@@ -20,6 +20,7 @@ import { outdatedAgentProblems } from '../nodes/machines/outdated-agents.ts';
 import type { FarmStatus } from '../nodes/machines/status.ts';
 import { withProgress } from '../nodes/machines/status-progress.ts';
 import { createDhcpCallbacks } from '../nodes/planning.ts';
+import { unstreamedProblems } from '../nodes/stream-obstacles.ts';
 import type { DhcpExchange } from '../protocols/dhcp/exchange.ts';
 import { pacer } from '../protocols/tftp/pacer.ts';
 import { BootEventRecorder } from '../report/boot-events.ts';
@@ -231,8 +232,12 @@ export class Wiring {
       staged: staged.getOrInsertComputed(node.profile.image, (image) => images.staged(image)),
       hasWaitingRevert: reverting.has(node.name),
     }));
-    const unbuilt = unbuiltImageProblems(live, status.nodes);
-    return unbuilt.length === 0 ? status : { ...status, problems: [...(status.problems ?? []), ...unbuilt] };
+    const profiles = live.published.farm.nodes.map(({ profile }) => profile);
+    const ofImages = [
+      ...unbuiltImageProblems(live, status.nodes),
+      ...unstreamedProblems(live.published, profiles, images),
+    ];
+    return ofImages.length === 0 ? status : { ...status, problems: [...(status.problems ?? []), ...ofImages] };
   }
 
   private describedStatus(reader: Reader): FarmStatus {

@@ -133,6 +133,16 @@ it('the root outlasts an exhausted memory and a full /var/tmp', async () => {
   expect(await onConsole(lab, 'n1', processes)).toBe(before);
 }, 1_200_000);
 
+it('a PC boots by NFS while the overlays are too large to be kept in memory', async () => {
+  const film = join(directory, 'overlays/root/root/film');
+  writeFileSync(film, Buffer.alloc(65 << 20));
+  await vi.waitFor(() => expect(farm(directory, 'status')).toContain('boot from an NFS root'), 60_000);
+  await lab.power('n3', 'on');
+  await vi.waitFor(() => expect(readFileSync(lab.consoleLog('n3'), 'latin1')).toContain('root mounted'), 600_000);
+  await waitForNodes(directory, ['n3'], ({ stage }) => stage === 'up', 600);
+  expect(await onConsole(lab, 'n3', 'findmnt -nro FSTYPE /; stat -c %s /root/film')).toBe(`nfs\n${65 << 20}`);
+}, 1_500_000);
+
 it('a PC shuts down, with its root to the end', async () => {
   await onConsole(lab, 'n1', 'echo 3 >/proc/sys/vm/drop_caches; (sleep 1; poweroff) &');
   await vi.waitFor(() => expect(readFileSync(lab.consoleLog('n1'), 'latin1')).toContain('reboot: Power down'), 300_000);

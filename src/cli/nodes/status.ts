@@ -6,7 +6,7 @@ import { loadParts } from '../../config/features.ts';
 import { foldNames } from '../../config/host-range.ts';
 import { statusFindings } from '../../doctor/status-findings.ts';
 import type { Feature } from '../../feature.ts';
-import type { FarmStatus } from '../../nodes/machines/status.ts';
+import { type FarmStatus, isReporting } from '../../nodes/machines/status.ts';
 import type { NodeStatus } from '../../nodes/machines/status-response.ts';
 import { fetchStatus } from '../farm-status.ts';
 import { farmDirectory } from '../options.ts';
@@ -112,9 +112,9 @@ export function progressLine({ progress, nodes }: FarmStatus): string {
 }
 
 /** Returns a node's load (1 = one standard CPU), free and total memory, and administrative flags. */
-function loadCells({ stage, cluster, agent }: NodeStatus): readonly [string, string, string] {
-  if (cluster === undefined || cluster.state !== 'alive' || stage === 'off' || stage === 'silent')
-    return ['-', '-', '-'];
+function loadCells(node: NodeStatus): readonly [string, string, string] {
+  const { cluster, agent } = node;
+  if (cluster?.state !== 'alive' || !isReporting(node)) return ['-', '-', '-'];
   const { measures, flags } = cluster.facts;
   const limits = [...(agent?.takesJobs === false ? ['nojobs'] : []), ...(agent?.lacksCriu ? ['nocriu'] : [])];
   const flagText = [...flagNames.filter((name) => flags[name]), ...limits].join(',');

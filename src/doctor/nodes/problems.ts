@@ -73,7 +73,9 @@ function problemOf(
     const likely =
       stage === 'kernel'
         ? 'the image may lack the driver or the firmware for its network card'
-        : 'a firewall may be blocking the NFS port';
+        : detail.startsWith('mounted')
+          ? 'it may have lost its power or its cable, or a firewall may be blocking the NFS port'
+          : 'it may have lost its power or its cable, or be very slow';
     return {
       message: `the boot has been stuck at stage ${stage} for more than ${stuckMinutes} minutes`,
       hint: `look at the screen of the PC: ${likely}`,

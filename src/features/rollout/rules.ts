@@ -8,6 +8,7 @@
 // 3. Choose the nodes that Slurm drains, and those that restart (batches.ts).
 // 4. Make the version current, and finish, once no node is left that runs, or may run.
 import type { ImageVersion } from '../../image-store/images.ts';
+import type { Assignment } from '../../nodes/images/next-boot.ts';
 import { followRenames, type Identities } from '../../nodes/machines/renames.ts';
 import { chooseNodes, openDoubts, placeOf } from './batches.ts';
 import { type Failure, type NodeView, type Rollout, type Situation, type Turn, turnOf } from './rollout.ts';
@@ -134,6 +135,16 @@ export function assignedVersion(rollout: Rollout, node: string, current: ImageVe
   const step = turnOf(rollout, node)?.step;
   if (rollout.state === 'running' && (step === 'restarting' || step === 'passed')) return rollout.version;
   return rollout.kept.find((each) => each.node === node)?.version;
+}
+
+/** Returns the version of a roll-out in force that the node would not get if it booted now, and why not. */
+export function upcomingVersion(rollout: Rollout, node: string, current: ImageVersion): Assignment | undefined {
+  const { version, state, excluded, failure } = rollout;
+  if (!isInForce(rollout, current) || [current, assignedVersion(rollout, node, current)].includes(version))
+    return undefined;
+  if (state === 'stopped') return { version, reason: `has failed on ${failure?.node}, which has stopped its roll-out` };
+  const why = excluded.includes(node) ? 'it is excluded' : 'its turn has not come';
+  return { version, reason: `is being rolled out, but ${why}` };
 }
 
 /**

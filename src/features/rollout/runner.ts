@@ -13,7 +13,16 @@ import { requireBootable } from './bootable.ts';
 import type { RolloutEffects } from './effects.ts';
 import { type Progress, progressOf } from './progress.ts';
 import { imageOf, type Rollout, type Situation, turnOf } from './rollout.ts';
-import { advance, afterRefusal, assignedVersion, begin, cancel, isInForce, withNames } from './rules.ts';
+import {
+  advance,
+  afterRefusal,
+  assignedVersion,
+  begin,
+  cancel,
+  isInForce,
+  upcomingVersion,
+  withNames,
+} from './rules.ts';
 import { summaryOf } from './text.ts';
 import { viewOf } from './views.ts';
 
@@ -82,6 +91,11 @@ export class RolloutRunner {
     if (version === undefined) return undefined;
     const isRolledOut = rollout?.state === 'running' && version === rollout.version;
     return { version, reason: isRolledOut ? 'is being rolled out' : 'has passed there in an unfinished roll-out' };
+  }
+
+  upcoming({ name, profile }: Node, current: ImageVersion): Assignment | undefined {
+    const rollout = this.rollouts.get(profile.image);
+    return rollout && upcomingVersion(rollout, name, current);
   }
 
   /** Starts a roll-out, unless that of the same version runs already. Throws `image.version`, `rollout.unbootable`. */

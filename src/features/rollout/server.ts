@@ -17,7 +17,10 @@ export const server: FeatureServer = {
   open(context) {
     const runner = new RolloutRunner(context, effectsOn(context.live));
     return {
-      versions: { assign: (node, current) => runner.assign(node, current) },
+      versions: {
+        assign: (node, current) => runner.assign(node, current),
+        upcoming: (node, current) => runner.upcoming(node, current),
+      },
       async start() {
         runner.run();
         return { name: 'rollout', sockets: [], close: () => runner.close() };

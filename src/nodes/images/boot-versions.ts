@@ -10,6 +10,8 @@ import { type Assignment, type BootCircumstances, nextBoot, type TrialOutcome } 
 export interface VersionPolicy {
   /** Returns the version that the node is meant to boot, if that is not the `current` one of its image. */
   assign?(node: Node, current: ImageVersion): Assignment | undefined;
+  /** Returns a version that the feature is spreading, but does not assign to this node now. */
+  upcoming?(node: Node, current: ImageVersion): Assignment | undefined;
   /** Returns undefined if the version is not on trial on this node, and the node has not been up on it either. */
   trialOf?(node: Node, version: ImageVersion): TrialOutcome | undefined;
   /** Forgets the failures of a version, so that nodes try it again. */
@@ -41,15 +43,16 @@ export class BootVersions {
   nextBoot(node: Node, circumstances: BootCircumstances = {}): NextBoot {
     const { image } = node.profile;
     const current = this.images.current(image);
-    const assignments =
-      current === undefined ? [] : this.policies().flatMap((policy) => policy.assign?.(node, current) ?? []);
+    const ask = (method: 'assign' | 'upcoming'): readonly Assignment[] =>
+      current === undefined ? [] : this.policies().flatMap((policy) => policy[method]?.(node, current) ?? []);
     // A version may have been removed with `--force`, and no node could boot it.
-    const assignment = assignments.find(({ version }) => this.images.exists(version));
+    const assignment = ask('assign').find(({ version }) => this.images.exists(version));
     return nextBoot({
       ...circumstances,
       image,
       current,
       assignment,
+      upcoming: ask('upcoming')[0],
       trialOf: (version) => this.trialOf(node, version),
     });
   }

@@ -42,11 +42,13 @@ export interface BootFacts extends BootCircumstances {
   /** Undefined if the image is not built. */
   readonly current: ImageVersion | undefined;
   readonly assignment: Assignment | undefined;
+  /** A version that is on its way to other nodes, or to this one later. */
+  readonly upcoming?: Assignment | undefined;
   readonly trialOf: (version: ImageVersion) => TrialOutcome | undefined;
 }
 
 export function nextBoot(facts: BootFacts): NextBoot {
-  const { action = 'default', staged, hasWaitingRevert = false, claims = {} } = facts;
+  const { action = 'default', staged, upcoming, hasWaitingRevert = false, claims = {} } = facts;
   const { version, isTrial, why } = chooseVersion(facts);
   if (action !== 'default') return { action, version, isTrial: false, why: [`its boot action is ${action}`] };
   const power = powerText(claims);
@@ -57,7 +59,8 @@ export function nextBoot(facts: BootFacts): NextBoot {
     why: [
       why,
       ...(isTrial ? ['it has not been up on that version, so the boot is a trial'] : []),
-      ...(staged === undefined || staged === version ? [] : [`${staged} is only staged`]),
+      ...(upcoming === undefined ? [] : [`${upcoming.version} ${upcoming.reason}`]),
+      ...(staged === undefined || [version, upcoming?.version].includes(staged) ? [] : [`${staged} is only staged`]),
       ...(hasWaitingRevert ? ['the boot reverts some of its own files'] : []),
       ...(power === undefined ? [] : [power]),
     ],

@@ -45,7 +45,8 @@ function otherIdentity(before: Node, after: Node, movesFiles: boolean): Disrupti
 function cutOff({ profile }: Node, cause: string, losesRoot = profile.root === 'nfs'): Disruption {
   if (losesRoot) return { cause, effect: 'loses its root file system', losesFiles: true };
   const paths = profile.shared.map(({ path }) => path);
-  return paths.length === 0 ? outOfCluster(cause) : { cause, effect: `loses ${paths.join(', ')}`, losesFiles: true };
+  if (paths.length === 0) return outOfCluster(cause);
+  return { cause, effect: `loses ${paths.join(', ')} and its contact with the server`, losesFiles: true };
 }
 
 function outOfCluster(cause: string): Disruption {

@@ -89,7 +89,10 @@ describe('a command', () => {
     ['remove n1 off', 'n1 is running, and loses its root file system when it is removed from farm.yaml'],
     ['set n1 profile=bare', 'n1 is running, and loses /home when its `shared` changes'],
     ['set n1 profile=frozen', 'n1 is running, and can no longer write to its root when its `root_access` changes'],
-    ['set ram ip=127.77.0.50', 'ram is running, and loses /home when its address changes'],
+    [
+      'set ram ip=127.77.0.50',
+      'ram is running, and loses /home and its contact with the server when its address changes',
+    ],
   ])('refuses %s, except in a dry run or with --force', async (words, message) => {
     await expect(node(words)).rejects.toMatchObject({ code: 'node.running', message });
     expect(await node(`${words} --dry-run`)).toContain(`warning: ${message}`);

@@ -2,7 +2,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { maxBatchSize, maxMisses } from '../../../src/features/rollout/batches.ts';
-import { begin, cancel, holdBackMs, rejectedVersions } from '../../../src/features/rollout/rules.ts';
+import { begin, cancel, holdBackMs, rejectedVersions, upcomingVersion } from '../../../src/features/rollout/rules.ts';
 import { lostMs } from '../../../src/features/rollout/verdict.ts';
 import { type Fault, newVersion, oldVersion, otherVersion, SimulatedFarm } from './simulated-farm.ts';
 
@@ -44,6 +44,10 @@ describe('a good version', () => {
     farm.run(hour);
     expect(farm.batches).toEqual([['n2']]);
     expect(farm.machines.map((machine) => farm.nextVersion(machine))).toEqual([oldVersion, newVersion, oldVersion]);
+    expect(['n1', 'n2'].map((name) => upcomingVersion(farm.rollout, name, oldVersion))).toEqual([
+      { version: newVersion, reason: 'is being rolled out, but its turn has not come' },
+      undefined,
+    ]);
     farm.node('n1').hasPerson = false;
     farm.run(hour);
     expect([farm.rollout.state, farm.nextVersion(farm.node('n3'))]).toEqual(['done', newVersion]);

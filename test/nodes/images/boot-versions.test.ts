@@ -44,6 +44,14 @@ describe('the next boot', () => {
     ]);
   });
 
+  it('names a staged version that is being rolled out as such', () => {
+    const rollout: VersionPolicy = { upcoming: () => ({ version: 'small/next', reason: 'is being rolled out' }) };
+    expect(new BootVersions(images, () => [rollout]).nextBoot(node, { staged: 'small/next' }).why).toEqual([
+      'small/new is the current version',
+      'small/next is being rolled out',
+    ]);
+  });
+
   it.each([
     ['open', 'it restarts, and the batch queue has yet to empty it'],
     ['drained', 'it restarts'],
