@@ -13,13 +13,11 @@ export function expandNames(pattern: string): readonly string[] {
   if (open < 0 && close < 0) return [pattern];
   if (open < 0 || close < open) throw syntax(pattern, 'unmatched bracket');
   const before = pattern.slice(0, open);
-  const parts = pattern.slice(open + 1, close).split(',');
-  const numbers = parts
-    .values()
-    .flatMap((part) => numbersOf(part.trim(), pattern))
-    .take(maxNames + 1)
-    .toArray();
-  if (numbers.length > maxNames) throw syntax(pattern, 'the range has more names than a farm can have');
+  const numbers: string[] = [];
+  for (const part of pattern.slice(open + 1, close).split(',')) {
+    for (const number of numbersOf(part.trim(), pattern)) numbers.push(number);
+    if (numbers.length > maxNames) throw syntax(pattern, 'the range has more names than a farm can have');
+  }
   const rest = expandNames(pattern.slice(close + 1));
   const count = numbers.length * rest.length;
   if (count > maxNames) throw syntax(pattern, `the range has ${count} names, more than a farm can have`);
