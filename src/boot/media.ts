@@ -1,7 +1,7 @@
 // Generates scripts and menus for boot media, used on machines without network boot.
 import type { Ipv4 } from '../base/addresses.ts';
 import { quoteForGrub } from './menus.ts';
-import { type BootPlan, consoleArgs, consoleLoginArgs, httpBase, serverArg } from './plan.ts';
+import { type BootPlan, consoleLoginArgs, httpBase, serverArg, withDefaultArgs } from './plan.ts';
 
 /** File names on boot media. They are short so that ISOLINUX can read them on any disc. */
 export const mediaFiles = { ipxe: 'ipxe.krn', script: 'farm.ipx', menu: 'syslinux.cfg' } as const;
@@ -53,7 +53,7 @@ export function fullImageMediumMenus(medium: FullImageMedium): {
   const { version, root, kernelArgs } = medium;
   const rootName = `${root.sha256}.squashfs`;
   const rootArg = `farm.root=ram:medium,sha256=${root.sha256},bytes=${root.bytes},overlay=/boot/medium/${version}/overlay.tar`;
-  const args = [serverArg(medium), rootArg, ...consoleLoginArgs(medium), ...consoleArgs(kernelArgs), ...kernelArgs];
+  const args = [serverArg(medium), rootArg, ...consoleLoginArgs(medium), ...withDefaultArgs(kernelArgs)];
   return {
     rootName,
     syslinux: `${medium.consoleLogin === true ? '' : noTypedArguments}DEFAULT farm\nLABEL farm\n  LINUX /kernel\n  INITRD /initrd\n  APPEND ${args.join(' ')}\n`,

@@ -176,9 +176,22 @@ export function isSerialConsole(arg: string): boolean {
 }
 
 /** Linux uses only the first serial console of its command line, so the default must not precede another one. */
-export function consoleArgs(kernelArgs: readonly string[]): readonly string[] {
+function consoleArgs(kernelArgs: readonly string[]): readonly string[] {
   const chosen = kernelArgs.find(isSerialConsole) ?? '';
   return [...(serialConsole.startsWith(chosen) ? [serialConsole] : []), 'console=tty0'];
+}
+
+/** Returns farm's arguments for the kernel itself, followed by `kernelArgs`, which take precedence. */
+export function withDefaultArgs(kernelArgs: readonly string[]): readonly string[] {
+  return [
+    ...consoleArgs(kernelArgs),
+    // Hides informational messages, since the kernel waits for the serial port to send each one, even without a cable.
+    // `quiet` would also hide warnings, systemd's progress, and the notice that an NFS server does not respond.
+    'loglevel=6',
+    // Keeps the firmware's tunnels to a USB4 dock. The root's driver would tear them down, and with them the boot NIC.
+    'thunderbolt.host_reset=0',
+    ...kernelArgs,
+  ];
 }
 
 /** With `console_login`, makes the initramfs offer a shell after a failure. */
@@ -190,7 +203,7 @@ export function serverArg({ server, httpPort }: Pick<BootPlan, 'server' | 'httpP
   return `farm.server=${server}${httpPort === 80 ? '' : `:${httpPort}`}`;
 }
 
-/** Returns arguments for images/initramfs/init, then the consoles, then the profile's, which take precedence. */
+/** Returns arguments for images/initramfs/init, then those for the kernel. */
 export function kernelArguments(plan: BootPlan): readonly string[] {
   return [
     ...(plan.mac === undefined ? [] : [`BOOTIF=01-${plan.mac.replaceAll(':', '-')}`]),
@@ -199,8 +212,7 @@ export function kernelArguments(plan: BootPlan): readonly string[] {
     ...actionArgs(plan),
     ...consoleLoginArgs(plan),
     ...(plan.bond === undefined ? [] : [`farm.bond=${plan.bond}`]),
-    ...consoleArgs(plan.kernelArgs),
-    ...plan.kernelArgs,
+    ...withDefaultArgs(plan.kernelArgs),
   ];
 }
 

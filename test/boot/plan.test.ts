@@ -187,11 +187,20 @@ describe('what a loader gets', () => {
 
 describe('the kernel command line', () => {
   const root = 'farm.root=10.11.0.1:/debian-13/0123456789ab,nocto';
-  const consoles = 'console=tty0 quiet console=ttyS1';
+  const consoles = 'console=tty0 loglevel=6 thunderbolt.host_reset=0 quiet console=ttyS1';
   it('has NIC, server and root, and the profile takes precedence', () => {
     expect(kernelCommandLine({ ...plan, httpPort: 8080 })).toBe(
       `BOOTIF=01-52-54-00-12-34-56 farm.server=10.11.0.1:8080 ${root} ${consoles}`,
     );
+  });
+
+  it.each([
+    ['quiet', 'console=ttyS0,115200 console=tty0'],
+    ['console=ttyS1,115200', 'console=tty0 console=ttyS1,115200'],
+    ['console=ttyS0,9600', 'console=tty0 console=ttyS0,9600'],
+  ])('with %s, has the consoles %s', (arg, expected) => {
+    const line = kernelCommandLine({ ...plan, kernelArgs: [arg] });
+    expect(line.match(/console=\S+/g)?.join(' ')).toBe(expected);
   });
 
   it('omits an unknown NIC', () => {

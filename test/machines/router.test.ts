@@ -39,6 +39,12 @@ it('a UEFI PC that add-node discovers boots, with the address that the router ga
   expect(loadFarm(directory).nodes.map(({ address }) => address)).toEqual([leased]);
 });
 
+it("its serial port gets the kernel's notices, but none of the many informational messages", () => {
+  const shown = readFileSync(lab.consoleLog(pc.name), 'latin1');
+  expect(shown).toContain('Linux version');
+  expect(shown).not.toContain('BIOS-e820');
+});
+
 it("it resolves names by the router's DNS, and reaches the internet", () => {
   const fetch = `/usr/lib/apt/apt-helper -qq -o APT::Sandbox::User=root download-file ${webSiteUrl} /run/page && cat /run/page`;
   const said = farm(directory, 'ssh', pc.name, '--', `getent hosts router; ${fetch}`);

@@ -3,7 +3,6 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { consoleArgs } from '../../src/boot/plan.ts';
 import { builtinOverlays } from '../../src/cli/package.ts';
 import { parseFarm } from '../../src/config/config.ts';
 import { tagClient } from '../../src/config/farm.ts';
@@ -113,6 +112,7 @@ it.each([
   ['fstab', 'UUID=1 /a ext4 defaults 0 2', '', 'would not finish its boot'],
   ['ld.so.conf.d/cuda.conf', '', '', 'do not run ldconfig'],
   ['systemd/journald.conf', 'Storage=persistent', '', 'a built-in file is read later'],
+  ['systemd/sleep.conf', 'AllowSuspend=yes', '', 'a built-in file is read later'],
   ['systemd/network/a.network', '[Match]\nName=eth0\n', '', 'match the boot NIC'],
   ['hosts', '', 'interfaces: { a: { nic: eno2 } }', 'lacks its lines for `interfaces`'],
   ['fstab$$HOST={{node.name}}$$.hbs', '', 'mounts: { /a: "nas:/a" }', 'lacks its lines for `mounts`'],
@@ -140,12 +140,4 @@ it.each([
   const found = deviceFindings(farm, trialOverlay(farm, directory, builtinOverlays)).map(({ message }) => message);
   const ofPrograms = found.filter((message) => !message.includes('mount.nfs'));
   expect(ofPrograms).toEqual(reason === undefined ? [] : [expect.stringContaining(reason)]);
-});
-
-it('drops the default serial console for another port or speed', () => {
-  expect(consoleArgs(['quiet'])).toEqual(['console=ttyS0,115200', 'console=tty0']);
-  expect(['console=ttyS1,115200', 'console=ttyS0,9600'].flatMap((arg) => consoleArgs([arg]))).toEqual([
-    'console=tty0',
-    'console=tty0',
-  ]);
 });

@@ -12,6 +12,7 @@ import {
 import { join } from 'node:path';
 import { FarmError, WireError } from '../../base/errors.ts';
 import { nbiImage } from '../../boot/nbi.ts';
+import { withDefaultArgs } from '../../boot/plan.ts';
 import type { Distribution } from '../mirror.ts';
 
 interface LoaderFile {
@@ -139,7 +140,7 @@ function resolveInPackage(top: string, path: string): string {
 }
 
 /** Not node-specific: without a root on the command line, the initramfs gets it from DHCP. */
-const genericCommandLine = 'console=ttyS0,115200 console=tty0';
+const genericCommandLine = withDefaultArgs([]).join(' ');
 
 /**
  * Writes kernel.nbi from the kernel and initramfs in `building`. Throws `FarmError` `image.kernel` for a kernel that
