@@ -22,6 +22,8 @@ packages:
   - firmware-intel-graphics
   - firmware-intel-sound
   - firmware-sof-signed
+  - alsa-utils      # unmutes a sound card, which starts muted
+  - alsa-ucm-conf   # describes the inputs and outputs of Intel's newer sound cards
   - pulseaudio
   - pavucontrol
 
@@ -32,7 +34,7 @@ packages:
   - dbus-user-session
   - polkitd
 
-  # The desktop. gvfs and thunar-volman open USB sticks.
+  # The desktop. gvfs and thunar-volman open USB sticks, and udisks ejects them with eject.
   - xfce4-session
   - xfce4-panel
   - xfce4-settings
@@ -44,6 +46,7 @@ packages:
   - thunar
   - thunar-volman
   - gvfs
+  - eject
   - xdg-user-dirs
   - adwaita-icon-theme
   - tango-icon-theme
@@ -160,10 +163,3 @@ files:
   # LibreOffice's .lock names a host, and stays when that PC loses power: on any other it then asks whether to start.
   # A real lock tells whether it still runs there. Firefox has one of its own.
   /usr/local/bin/libreoffice: { source: classroom/libreoffice, mode: "0755" }
-
-  # A PC that sleeps drops out of the cluster.
-  /etc/systemd/sleep.conf.d/farm.conf:
-    content: |
-      [Sleep]
-      AllowSuspend=no
-      AllowHibernation=no

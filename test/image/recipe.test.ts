@@ -88,6 +88,9 @@ files:
       target: '/usr/lib/systemd/system/systemd-udev-trigger.service',
     });
     expect(needed.has('etc/systemd/system/systemd-logind.service.d/farm.conf')).toBe(true);
+    expect(needed.get('etc/systemd/system/display-manager.service.d/farm.conf')).toSatisfy(({ content }) =>
+      /^Wants=.*systemd-timesyncd\.service/m.test(String(content)),
+    );
     const own = paths(
       `start: needed\nfiles:\n  /${masked}: { link: /usr/lib/systemd/system/systemd-udev-trigger.service }\n`,
     );

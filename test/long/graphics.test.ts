@@ -76,5 +76,7 @@ it.for(machines)('a $firmware PC starts the login dialog with $driver', async ({
   expect(await onConsole(lab, name, 'loginctl show-seat seat0 -P CanGraphical')).toBe(
     driver === 'modeset' ? 'yes' : 'no',
   );
+  // A lab never starts the deferred units, so only the desktop can have started this one.
+  expect(await onConsole(lab, name, 'systemctl is-active systemd-timesyncd')).toBe('active');
   await lab.power(name, 'off');
 });

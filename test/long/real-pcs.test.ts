@@ -77,6 +77,9 @@ for (const { name, firmware, card, rtc } of pcs) {
     expect(properties).toMatch(/^(INTERFACE=(eth|usb)\d\nID_NET_LINK_FILE=\S+\/99-farm\.link\n?){2}$/);
     expect(await run('cat /sys/module/usbcore/parameters/autosuspend')).toBe('74');
 
+    const logind = 'org.freedesktop.login1 /org/freedesktop/login1 org.freedesktop.login1.Manager';
+    expect(await run(`busctl call ${logind} CanSuspend`)).toBe('s "no"');
+
     await run('until [ -e /run/systemd/timesync/synchronized ]; do sleep 2; done');
     const asked = Date.now();
     const [seconds, rtcDate] = (await run('date +%s; cat /sys/class/rtc/rtc0/date')).split('\n');

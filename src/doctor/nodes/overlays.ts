@@ -59,6 +59,7 @@ const rules: readonly Rule[] = [
   appliedBy(/^etc\/udev\/hwdb\.d\//, 'systemd-hwdb update'),
   overriddenBy('journald.conf', ['Storage', 'RuntimeMaxUse']),
   overriddenBy('logind.conf', ['HandleLidSwitch']),
+  overriddenBy('sleep.conf', ['AllowSuspend', 'AllowHibernation']),
   {
     path: /^etc\/hosts$/,
     applies: ({ text, farm }) => !text.includes(serverName(farm)),
