@@ -157,7 +157,9 @@ export class Wiring {
     const files = bootFiles(live, (node, action) => state.plan(node, action), scriptTemplate, images);
     const deliverByAddress = createBootDelivery({ files, actions, bootTracker, live, clock });
     const deliver: DeliverBootFile = async (path, client) => {
-      const address = await follower.bootAddress(client);
+      // A loader moves no node, since ISC's DHCP server gives a boot ROM another address than the iPXE that it loads.
+      if (!isLoaderPath(path)) await follower.admits(client);
+      const address = follower.bootAddress(client);
       if (address !== undefined) return deliverByAddress(path, address);
       // The client is a stranger at a node's address, so what it fetches is no part of that node's boot.
       const found = isLoaderPath(path) ? files.find(path, client) : undefined;

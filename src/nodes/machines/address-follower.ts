@@ -81,11 +81,10 @@ export class AddressFollower {
   }
 
   /**
-   * Returns the address under which the client's boot files are looked up: the `ip` of its node, even if that cannot be
+   * Returns the address under which the client's boot files are looked up: the `ip` of its node, even if that is not
    * corrected yet. Returns undefined for a stranger that has a node's address.
    */
-  async bootAddress(client: Ipv4): Promise<Ipv4 | undefined> {
-    await this.admits(client);
+  bootAddress(client: Ipv4): Ipv4 | undefined {
     return this.nodeAt(client)?.address ?? (this.options.live.published.byAddress.has(client) ? undefined : client);
   }
 

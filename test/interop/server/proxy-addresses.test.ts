@@ -73,11 +73,17 @@ it("a PC with another's old address is still itself, and the cluster's map follo
   expect(await room.nfs('n2', 'nfs-cat URL/etc/openmosix.map')).toMatch(/^2\s+10\.11\.0\.101\s/m);
 });
 
-it('a boot loader and a report find the node too', async () => {
+it('a boot menu and a report find the node too', async () => {
   await boot(['n1', 103], ['n2', 104]);
   expect(await room.sh('n1', 'curl -s "http://10.11.0.1/stage?stage=initramfs"')).toContain('noted');
-  expect(await room.sh('n2', 'curl -s tftp://10.11.0.1/ipxe.efi')).toContain('a loader');
+  expect(await room.sh('n2', 'curl -s tftp://10.11.0.1/boot/n2.ipxe')).toContain('#!ipxe');
   expect(room.logged('node.stage')).toMatchObject([{ node: 'n1' }]);
+  expect(configured()).toEqual(['10.11.0.103', '10.11.0.104']);
+});
+
+it("a boot ROM with a lease of its own, as from ISC's server, gets its loader and changes no address", async () => {
+  await boot(['n2', 105]);
+  expect(await room.sh('n2', 'curl -s tftp://10.11.0.1/ipxe.efi')).toContain('a loader');
   expect(configured()).toEqual(['10.11.0.103', '10.11.0.104']);
 });
 

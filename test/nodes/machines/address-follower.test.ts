@@ -115,13 +115,13 @@ it.each([
 it('a node that cannot be moved still gets its own boot files', async () => {
   const { asks, follower } = room(['n2']);
   await asks(1, '10.11.0.12');
-  expect(await follower.bootAddress(ipv4('10.11.0.12'))).toBe('10.11.0.11');
+  expect(follower.bootAddress(ipv4('10.11.0.12'))).toBe('10.11.0.11');
 });
 
 it.each(['proxy', 'off'])("with dhcp: %s, a stranger at a node's address is refused with one warning", async (dhcp) => {
   const { asks, events, follower } = room([], dhcp);
   expect([await asks(9, '10.11.0.11'), await asks(9, '10.11.0.11')]).toEqual([false, false]);
-  expect(await follower.bootAddress(ipv4('10.11.0.11'))).toBeUndefined();
+  expect(follower.bootAddress(ipv4('10.11.0.11'))).toBeUndefined();
   expect(events).toEqual(['node.address-taken']);
   expect(await asks(1, '10.11.0.11')).toBe(true);
 });
