@@ -23,13 +23,10 @@ type Identifiers = Pick<DhcpClientIdentity, 'mac' | 'clientId' | 'uuid' | 'circu
  * any machine can use a relay port. Placeholder GUIDs are ignored if the node has a MAC address.
  */
 export function identifyNode(registry: Registry, requester: Identifiers): IdentifiedNode | undefined {
-  const { mac, clientId, uuid, relay } = requester;
+  const { mac, uuid, relay } = requester;
   const byMac = mac === undefined ? undefined : registry.byMac.get(mac);
   if (byMac !== undefined) return { node: byMac, by: 'mac' };
-  const byClientId =
-    clientId === undefined || registry.byClientId.size === 0
-      ? undefined
-      : registry.byClientId.get(clientId.toString('hex'));
+  const byClientId = registry.byClientId.size === 0 ? undefined : registry.byClientId.get(clientIdHex(requester));
   if (byClientId !== undefined) return { node: byClientId, by: 'client-id' };
   const byUuid = uuid === undefined ? undefined : registry.byUuid.get(uuid);
   const isPlaceholderUuid = byUuid?.mac !== undefined && isFactoryUuid(uuid ?? '');
@@ -40,6 +37,11 @@ export function identifyNode(registry: Registry, requester: Identifiers): Identi
     if (node !== undefined) return { node, by: 'relay-port' };
   }
   return undefined;
+}
+
+/** A request without a client id counts as having the usual one, which is 01 and its MAC address (RFC 2132 9.14). */
+function clientIdHex({ clientId, mac }: Identifiers): string {
+  return clientId?.toString('hex') ?? (mac === undefined ? '' : `01${mac.replaceAll(':', '')}`);
 }
 
 function portOf({ circuitId, remoteId }: Identifiers, relay: Ipv4 | undefined): Parameters<typeof relayPortKeys>[0] {

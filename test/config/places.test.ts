@@ -3,7 +3,7 @@ import { describe, expect, it, test } from 'vitest';
 import { ipv4, mac } from '../../src/base/addresses.ts';
 import { BootNics } from '../../src/config/boot-nics.ts';
 import { parseFarm } from '../../src/config/config.ts';
-import { type PlacementContext, placeClient } from '../../src/config/places.ts';
+import { identifyNode, type PlacementContext, placeClient } from '../../src/config/places.ts';
 import { indexFarm } from '../../src/config/registry.ts';
 import type { DhcpClientIdentity, Placement } from '../../src/protocols/dhcp/callbacks.ts';
 import type { BootClient } from '../../src/protocols/dhcp/pxe.ts';
@@ -74,6 +74,12 @@ function verdict(placement: Placement): string {
 describe('a node', () => {
   const circuitId = Buffer.from('eth0/4');
   const remoteId = Buffer.from('switch2');
+
+  test('whose client id is 01 and a MAC address is recognized when that NIC sends no id', () => {
+    const { registry } = environment(text.replace('00:aa:bb', `01:${unknownMachine}`));
+    expect(identifyNode(registry, { mac: unknownMachine })?.node.name).toBe('byid');
+  });
+
   test.each<[string, Partial<DhcpClientIdentity>, string]>([
     ['its MAC address', { mac: mac('52:54:00:00:00:01') }, 'bymac 10.11.0.10'],
     ['its client id, with any NIC', { mac: unknownMachine, clientId: Buffer.from('00aabb', 'hex') }, 'byid 10.11.0.11'],

@@ -3,8 +3,8 @@
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync } from 'node:fs';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { createServer, type ServerResponse } from 'node:http';
+import type { AddressInfo, Socket } from 'node:net';
 import { release as hostRelease, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, onTestFinished, test } from 'vitest';
@@ -157,10 +157,11 @@ describe('every wired NIC driver', () => {
 /** A machine with 512 MB, QEMU's own DHCP server (10.0.2.2), and a serial console to wait for lines on. */
 class Machine {
   private readonly child: ChildProcess;
+  private readonly monitor: Socket;
   private text = '';
   private readonly waiting = new Set<() => void>();
 
-  constructor(append: string, nics: readonly string[]) {
+  constructor(append: string, nics: readonly string[], options: readonly string[] = []) {
     const args = [
       '-accel',
       'tcg',
@@ -173,6 +174,11 @@ class Machine {
       '-nodefaults',
       '-serial',
       'stdio',
+      '-chardev',
+      'socket,id=monitor,fd=3',
+      '-mon',
+      'monitor',
+      ...options,
     ];
     const kernel = [
       '-kernel',
@@ -188,7 +194,10 @@ class Machine {
       '-device',
       `${nic},netdev=n${position}`,
     ]);
-    this.child = spawn('qemu-system-x86_64', [...args, ...kernel, ...devices], { stdio: ['pipe', 'pipe', 'inherit'] });
+    this.child = spawn('qemu-system-x86_64', [...args, ...kernel, ...devices], {
+      stdio: ['pipe', 'pipe', 'inherit', 'pipe'],
+    });
+    this.monitor = (this.child.stdio[3] as Socket).resume();
     this.child.stdout?.on('data', (chunk: Buffer) => {
       this.text += chunk.toString('latin1');
       for (const check of this.waiting) check();
@@ -217,6 +226,11 @@ class Machine {
 
   type(line: string): void {
     this.child.stdin?.write(`${line}\n`);
+  }
+
+  /** Gives QEMU's monitor a command. */
+  control(command: string): void {
+    this.monitor.write(`${command}\n`);
   }
 
   async off(): Promise<void> {
@@ -268,6 +282,45 @@ describe('the initramfs', () => {
     await new Promise((resolve) => server.close(resolve));
     expect(urls[0]).toBe('/stage?stage=initramfs&mac=52:54:00:00:00:07&detail=address+10.0.2.15+on+eth0');
     expect(urls[1]).toMatch(/^\/stage\?stage=failed&mac=52:54:00:00:00:07&detail=.*Connection\+refused$/);
+  });
+
+  itInLongForm('registers its key although a new MTU resets the card, and the link then goes down', async () => {
+    let onKey = (response: ServerResponse): unknown => response.destroy();
+    const { promise: stage, resolve: onStage } = Promise.withResolvers<string>();
+    const server = createServer(({ url = '' }, response) => {
+      if (url === '/boot-key') return void onKey(response);
+      if (url.startsWith('/stage')) onStage(url);
+      response.end();
+    });
+    onTestFinished(() => server.close().closeAllConnections());
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    const { port } = server.address() as AddressInfo;
+    // QEMU's DHCP server names no MTU. The kernel puts this one into the environment, where udhcpc's script looks.
+    const pc = new Machine(`mtu=1400 farm.server=10.0.2.2:${port} farm.root=10.0.2.2:/none,port=1 quiet`, ['e1000']);
+    machine = pc;
+    const outcome = /the link of eth0 went down|stages are not signed/;
+    expect(await pc.until(outcome)).toContain('went down');
+    onKey = (response) => {
+      pc.control('set_link n0 off');
+      // These bytes keep wget from giving up before a busy host has pulled the cable.
+      const trickle = setInterval(() => response.write('.'), 200);
+      return response.on('close', () => clearInterval(trickle));
+    };
+    expect(await pc.until(outcome)).toContain('went down');
+    await pc.until(/waiting for a link on eth0.*waiting for a link on eth0/s);
+    onKey = (response) => response.end('registered\n');
+    pc.control('set_link n0 on');
+    expect(await stage).toContain('&signature=');
+  });
+
+  itInLongForm('takes Enter from a USB keyboard that appears at the prompt, on a PC without PS/2', async () => {
+    const pc = new Machine('farm.shell', [], ['-machine', 'i8042=off', '-device', 'qemu-xhci']);
+    machine = pc;
+    await pc.until(/farm\.shell: press Enter/);
+    pc.control('device_add usb-kbd');
+    await pc.until(/USB HID .* Keyboard/);
+    pc.control('sendkey ret');
+    await pc.until(/a shell on tty0/);
   });
 
   itInLongForm('uses the boot NIC regardless of probe order', async () => {

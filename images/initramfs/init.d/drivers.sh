@@ -14,6 +14,12 @@ load_drivers() {
     done
 }
 
+# Loads the drivers of USB keyboards by name. A keyboard appears a second or more after its controller, or is plugged in
+# at a prompt, when load_drivers has long returned.
+load_keyboard_drivers() {
+    [ ! -d /sys/bus/usb ] || modprobe -a -b -q usbhid hid_generic 2>/dev/null
+}
+
 load_all_drivers() {
     disks=yes
     load_drivers

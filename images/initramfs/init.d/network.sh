@@ -3,11 +3,17 @@
 # Requests a lease on NIC $1. On success, the udhcpc script writes /run/farm/lease.
 get_lease() {
     rm -f /run/farm/lease
+    link_changes=$(cat "/sys/class/net/$1/carrier_changes")
     say "asking for an address on $1 ($(cat "/sys/class/net/$1/address"))"
     # Six requests three seconds apart: a switch port in spanning tree's listening state drops the first ones. Option 119
     # is the search list, which not every busybox knows by name.
-    udhcpc -i "$1" -s /etc/udhcpc.script -V "$vendor" -O mtu -O rootpath -O 119 -f -n -q -t 6 -T 3 >/run/farm/udhcpc.log 2>&1
+    udhcpc -i "$1" $no_client_id -s /etc/udhcpc.script -V "$vendor" -O mtu -O rootpath -O 119 -f -n -q -t 6 -T 3 >/run/farm/udhcpc.log 2>&1
     [ -s /run/farm/lease ]
+}
+
+# Succeeds if the link has gone down since the lease was requested. Many drivers reset their card for the lease's MTU.
+has_lost_link() {
+    [ "$(cat "/sys/class/net/$nic/carrier_changes")" != "$link_changes" ]
 }
 
 configure_network() {
@@ -37,8 +43,13 @@ configure_network() {
 join_network() {
     local delay=2 # keeps the caller's backoff intact
     while ! try_network; do
-        say "cannot boot: $failure"
-        back_off
+        if has_lost_link; then
+            # The new lease shows that the switch forwards again, which takes up to 30 seconds longer than the link.
+            say "the link of $nic went down; asking again when it is back"
+        else
+            say "cannot boot: $failure"
+            back_off
+        fi
     done
     tell_trial network "$server $mac $address"
 }
@@ -64,7 +75,7 @@ try_network() {
     fi
     case $root in /*) root=$server:$root ;; esac
     public_server=$server
-    register_key
+    register_key || return 1
     [ "$sealed" = no ] || open_tunnel
 }
 
@@ -72,5 +83,5 @@ try_network() {
 # the lease. It configures nothing, since the root depends on the address.
 keep_lease() {
     [ "$dhcp_server" != "${public_server%%:*}" ] || return 0
-    udhcpc -i "$nic" -r "$address" -s /bin/true -f </dev/null >/dev/null 2>&1 &
+    udhcpc -i "$nic" $no_client_id -r "$address" -s /bin/true -f </dev/null >/dev/null 2>&1 &
 }

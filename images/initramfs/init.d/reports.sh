@@ -8,7 +8,9 @@ stage() {
 
 # Generates the key that signs this boot's stage reports, and registers it. To verify it, the server fetches its digest
 # from port 913, which only root can bind. No user process exists yet that could read wget's arguments.
+# Fails only if a lost link is to blame. After any other failure the node boots without a key.
 register_key() {
+    local status=0
     rm -f /run/farm/boot.key
     [ -n "$server" ] || return 0
     boot_key=$(head -c 32 /dev/urandom | xxd -p -c 32)
@@ -20,11 +22,14 @@ register_key() {
     elif [ "${answer%% *}" = sealed ]; then
         sealed=yes
         nonce=${answer#sealed }
+    elif has_lost_link; then
+        status=1
     else
         say "stages are not signed: the server did not accept the key, or cannot reach TCP port 913 here ($answer)"
     fi
     kill "$listener" 2>/dev/null
     wait "$listener" 2>/dev/null
+    return "$status"
 }
 
 # Reports an error to the consoles and the server.

@@ -25,5 +25,4 @@ open_tunnel() {
     case $root in ram:* | stream:*) ;; *) root=$tunnel_address:${root#*:} ;; esac
     server=$tunnel_address${server#"${server%%:*}"}
     register_key
-    return 0
 }

@@ -20,6 +20,9 @@ const partialMark = 'etc/farm/partial';
 /** These are in the base, so that a node can change between the kinds of root. */
 const rootModules = ['nfs', 'nfsv3', 'loop', 'nbd', 'squashfs', 'overlay'];
 
+/** These are in the base too, since a node reports only the modules that its last initramfs had. */
+const keyboardModules = ['usbhid', 'hid_generic'];
+
 const rangeSchema = z.object({ offset: z.int().nonnegative(), bytes: z.int().nonnegative() });
 
 /** The content of initramfs.json: where each part is in initramfs.parts. */
@@ -62,7 +65,7 @@ export async function splitInitramfs(building: string, epoch: number, signal: Ab
   const microcode = whole.subarray(0, whole.length - afterCpio(whole).length);
   const entries = decodeCpio(await unpackInitramfs(path, { signal }));
   const needs = dependenciesIn(entries);
-  const inBase = new Set(rootModules.flatMap((name) => [name, ...(needs.get(name) ?? [])]));
+  const inBase = new Set([...rootModules, ...keyboardModules].flatMap((name) => [name, ...(needs.get(name) ?? [])]));
   const files = filesByModule(entries);
   const drivers = new Map([...files].filter(([name]) => !inBase.has(name)));
   const moved = new Set([...drivers.values()].flat());

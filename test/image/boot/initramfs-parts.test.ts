@@ -13,14 +13,15 @@ const version = 'debian-13/0123456789ab';
 const parts = new ImageParts(top);
 const file = (path: string, text = path): CpioEntry => ({ path, mode: 0o644, kind: 'file', data: Buffer.from(text) });
 const microcode = encodeCpio([file('microcode')]);
-const dependencies = 'nfs.ko: sunrpc.ko\nsunrpc.ko:\ne1000.ko:\nr8169.ko: lib-phy.ko\nlib-phy.ko:\n8390.ko:\n';
+const dependencies =
+  'nfs.ko: sunrpc.ko\nsunrpc.ko:\nusbhid.ko: hid.ko\nhid.ko:\ne1000.ko:\nr8169.ko: lib-phy.ko\nlib-phy.ko:\n8390.ko:\n';
 
 beforeAll(async () => {
   const archive = encodeCpio([
     ...['etc', 'lib', 'lib/firmware', 'lib/modules'].map(
       (path): CpioEntry => ({ path, mode: 0o755, kind: 'directory' }),
     ),
-    ...['nfs', 'sunrpc', 'e1000', 'lib-phy', '8390'].map((name) => file(`lib/modules/${name}.ko`)),
+    ...['nfs', 'sunrpc', 'usbhid', 'hid', 'e1000', 'lib-phy', '8390'].map((name) => file(`lib/modules/${name}.ko`)),
     file('lib/modules/r8169.ko', 'firmware=rtl.fw\0'),
     file('lib/firmware/rtl.fw'),
     file('lib/modules/modules.dep', dependencies),
@@ -47,7 +48,7 @@ function filesIn(name: string): string[] {
   return paths;
 }
 
-const base = ['partial', 'init', 'modules.dep', 'nfs.ko', 'sunrpc.ko'];
+const base = ['partial', 'init', 'hid.ko', 'modules.dep', 'nfs.ko', 'sunrpc.ko', 'usbhid.ko'];
 
 test.each([
   [[], 'initramfs-', []],

@@ -26,6 +26,8 @@ interface Machine {
   readonly isPartial?: boolean;
   /** The server's answer on whether to load the boot pack. */
   readonly advice?: string;
+  /** Shell commands that stand for the first attempts to register the boot key. Later ones succeed. */
+  readonly keyAnswers?: readonly string[];
   /** More files, by their paths. */
   readonly more?: Readonly<Record<string, string>>;
   /** Virtual seconds until the test ends. */
@@ -59,6 +61,8 @@ ip() {
     esac
 }
 udhcpc() {
+    echo "$*" >>TOP/requests
+    case "$*" in *' -r '*) return ;; esac
     read -r lease <TOP/leases || return 1
     sed -i 1d TOP/leases
     for event in deconfig bound; do
@@ -79,12 +83,18 @@ usleep() {
 reboot() { echo rebooted && exit 0; }
 dmesg() { cat TOP/log; }
 umount() { :; }
-modprobe() { [ "$1" != -D ] || cat TOP/known; }
+modprobe() { echo "$*" >>TOP/named; [ "$1" != -D ] || cat TOP/known; }
 xargs() { case "$*" in *modprobe*) tr '\\0' '\\n' >>TOP/drivers ;; *) command xargs "$@" ;; esac; }
 mknod() { echo "$*" >>TOP/nodes; }
 uname() { echo 6.12; }
 hostname() { :; }
-wget() { case "$*" in *.advice) cat TOP/advice ;; *.pieces) command sleep 0.1 ;; *) echo registered ;; esac; }
+wget() {
+    case "$*" in
+        *.advice) cat TOP/advice ;;
+        *.pieces) command sleep 0.1 ;;
+        */boot-key) read -r answer <TOP/key-answers && sed -i 1d TOP/key-answers; eval "\${answer:-echo registered}" ;;
+    esac
+}
 nc() { :; }
 `;
 
@@ -99,6 +109,7 @@ function boot(machine: Machine) {
       type: '1',
       address: '52:54:00:fa:00:01',
       carrier: nic === undefined ? '1' : '0',
+      carrier_changes: '1',
     }))
       writeFileSync(join(device, name), `${content}\n`);
   }
@@ -121,6 +132,7 @@ function boot(machine: Machine) {
     log: kernelLog,
     addresses: '',
     advice: machine.advice ?? '',
+    'key-answers': (machine.keyAnswers ?? []).map((answer) => `${answer}\n`).join(''),
     'etc/farm/firmware-packages': readFileSync(join(imagesSource, 'initramfs/firmware-packages'), 'utf8'),
     'etc/modprobe.d/image.conf': '',
     ...machine.more,
@@ -141,7 +153,7 @@ function boot(machine: Machine) {
   const init = here('init')
     .replace(/^trap '.*$/m, '')
     .replace(/^open_consoles$/m, 'say() { echo "$*"; }')
-    .replace(/^trap - EXIT$[\s\S]*/m, 'exit\n');
+    .replace(/^trap - EXIT$[\s\S]*/m, 'wait\nexit\n');
   const output = execFileSync(
     busybox ?? '',
     ['sh', '-c', programs.replaceAll('TOP', top).replace('SECONDS', `${seconds}`) + init],
@@ -240,6 +252,33 @@ describe.skipIf(busybox === undefined)('a node', () => {
   const root = { leases: [farm], commandLine: 'farm.root=10.11.0.2:/own farm.server=10.11.0.2' };
   const deviceNodes =
     '# Device nodes to trigger on-demand module loading.\nautofs4 autofs c10:235\ntun net/tun c10:200\nloop loop b7:0\n';
+
+  const lines = (name: string): string[] => readFileSync(join(top, name), 'utf8').trim().split('\n');
+
+  test.each([
+    ['no client id after GRUB or PXELINUX', 'BOOT_IMAGE=/kernel', {}, false],
+    ["no client id after an iPXE that has reused UEFI's lease", '', { 'sys/firmware/efi/systab': '' }, false],
+    ['a client id after iPXE on a BIOS', '', {}, true],
+  ])('sends %s, also to renew its lease', (_what, arg, more, sendsId) => {
+    boot({ ...root, commandLine: `${root.commandLine} ${arg}`, more });
+    expect(lines('requests').map((options) => !options.includes(' -C '))).toEqual([sendsId, sendsId]);
+  });
+
+  test.each([
+    ['repeats the registration of its key if the link has gone down', 3, true],
+    ['boots without a key if the server is silent on a steady link', 1, false],
+  ])('%s', (_what, changes, isSigned) => {
+    const keyAnswers = [`echo ${changes} >${top}/sys/class/net/eth0/carrier_changes; false`];
+    const { output } = boot({ ...root, leases: [farm, farm], keyAnswers });
+    expect(existsSync(join(top, 'run/farm/boot.key'))).toBe(isSigned);
+    expect(output.includes('stages are not signed')).toBe(!isSigned);
+    expect(output).not.toContain('cannot boot');
+  });
+
+  test('loads the drivers of a USB keyboard before that appears', () => {
+    boot({ ...root, more: { 'sys/bus/usb/uevent': '' } });
+    expect(lines('named')).toContainEqual(expect.stringContaining('usbhid hid_generic'));
+  });
 
   test('creates the device nodes that autoload modules', () => {
     expect(boot({ ...root, deviceNodes }).nodes).toBe('-m 0600 /dev/autofs c 10 235\n-m 0666 /dev/net/tun c 10 200\n');
