@@ -1,4 +1,4 @@
-// Times one emulated PC that has the server to itself: until its login dialog, and until Writer has its window.
+// Times one emulated PC for each side, with a server to itself: until its login dialog, and until Writer has its window.
 import { linkSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { squashfsFile } from '../../src/image/manifest.ts';
@@ -63,8 +63,11 @@ async function secondsFor(step: () => Promise<void>): Promise<number> {
   return (performance.now() - startedAt) / 1000;
 }
 
-async function timeSide(side: SideName): Promise<Times> {
-  const directory = makePcFarm(`alone-${side}`, side === 'nfs' ? 'nfs' : 'stream');
+function farmOf(side: SideName): string {
+  return makePcFarm(`alone-${side}`, side === 'nfs' ? 'nfs' : 'stream');
+}
+
+async function timeSide(side: SideName, directory: string): Promise<Times> {
   await using pc = await EmulatedPc.of(directory);
   if (side === 'peer') await becomePeer(pc, directory);
   const login = await secondsFor(() => pc.switchOn());
@@ -78,12 +81,11 @@ async function timeSide(side: SideName): Promise<Times> {
 
 export async function benchAlone({ sides, rounds }: Pick<Options, 'sides' | 'rounds'>): Promise<void> {
   const results = sides.map((side) => ({ side, times: [] as Times[] }));
-  for (let round = 1; round <= rounds; round++)
-    for (const { side, times } of results) {
-      const { login, writer } = await timeSide(side);
-      console.error(`round ${round}, ${side}: login dialog ${login.toFixed(0)} s, Writer ${writer.toFixed(0)} s`);
-      times.push({ login, writer });
-    }
+  // An emulated PC's speed varies by a half with the machine's load, so the sides run at the same time.
+  for (let round = 1; round <= rounds; round++) {
+    const farms = results.map((result) => ({ ...result, directory: farmOf(result.side) }));
+    await Promise.all(farms.map(async ({ side, times, directory }) => times.push(await timeSide(side, directory))));
+  }
   const row = (title: string, key: keyof Times): string[] => [
     title,
     ...results.map(({ times }) =>
