@@ -116,7 +116,7 @@ export const coreChecks: readonly DoctorCheck<CoreContext>[] = [
   ({ status }) => (status.serving ? nodeFindings(status.nodes, Date.now()) : []),
   ({ farm, status }) => lackingDeviceFindings(farm, status.nodes),
   ({ status }) => disruptionFindings(status),
-  async ({ farm }) => conflictFindings(await conflictSummary(farm.directory, farm.nodes, { rescan: 'all' })),
+  async ({ farm }) => conflictFindings(await conflictSummary(farm.directory, farm.nodes, { rescan: 'written' })),
   ({ status }) => cpuFindings(status.cpuKinds ?? []),
   ({ farm, activity }) => diskFindings(activity, farm.directory),
   ({ farm, facts }) => storageFindings(farm, facts.serverAccounts?.kind !== 'failed'),
