@@ -220,7 +220,7 @@ describe('with the login node n1, and `ssh_needs_job`', () => {
   it('a user gets to a node by ssh only while she has a job there, and her session ends with it', async () => {
     const refused = /you have no active jobs on this node.*\[255\]$/s;
     await poll(() => ssh('ann', 2, 'hostname')).toMatch(refused);
-    expect(await ssh('root', 2, 'hostname; echo "class $XDG_SESSION_CLASS"')).toBe('n2\nclass \n[0]');
+    expect(await ssh('root', 2, 'hostname; echo "seat $XDG_SEAT"')).toBe('n2\nseat \n[0]');
 
     const ofRoot = await queue.root("sbatch --parsable -D /tmp --wrap 'sleep 600'");
     await poll(() => queue.root(`squeue -h -j ${ofRoot} -o %T`)).toBe('RUNNING');
@@ -228,7 +228,7 @@ describe('with the login node n1, and `ssh_needs_job`', () => {
 
     const job = await queue.ann("sbatch --parsable --output=waiting --wrap 'echo begun; sleep 600'");
     await poll(() => read('waiting')).toBe('begun\n');
-    expect(await ssh('ann', 2, 'echo $SLURM_JOB_ID $XDG_SESSION_CLASS')).toBe(`${job} none\n[0]`);
+    expect(await ssh('ann', 2, 'echo $SLURM_JOB_ID $XDG_SEAT')).toBe(`${job} none\n[0]`);
     expect(await ssh('ann', 2, 'head -c0 /dev/full')).toContain('Operation not permitted');
     const session = ssh('ann', 2, 'echo in >session; sleep 600');
     await poll(() => read('session')).toBe('in\n');
