@@ -210,7 +210,12 @@ export class NativeQueue {
     ];
     const out = openSync(`${root}.log`, 'a');
     const child = spawn('nsenter', words, { stdio: ['ignore', out, out] });
-    this.nodes.set(node, { child, reporter: setInterval(() => void this.report(node, 'up'), 1000) });
+    // On a busy host, waiting reports would pile up, and the server would hear minutes late what a test has changed.
+    let pending: Promise<unknown> | undefined;
+    const reporter = setInterval(() => {
+      pending ??= this.report(node, 'up').finally(() => (pending = undefined));
+    }, 1000);
+    this.nodes.set(node, { child, reporter });
   }
 
   /** Shuts a node down with a final agent report. */
