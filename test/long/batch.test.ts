@@ -14,6 +14,7 @@ import { bothIdle, NativeQueue, setInFarm, timeout } from '../support/native-que
 const hurry = `squeue -h -r -t pending -o '%i %r' | awk '/BeginTime/ { print $1 }' | xargs -I JOB scontrol update JobId=JOB StartTime=now+2; true`;
 let hurrying: NodeJS.Timeout | undefined;
 const hardware = { ...ownHardware(), sockets: 1, cores: 1, threads: 1 };
+const inUse = { hardware, people: [21_001], uses: ['person' as const] };
 
 let queue: NativeQueue;
 const read = (name: string): string => (existsSync(queue.home(name)) ? readFileSync(queue.home(name), 'utf8') : '');
@@ -113,7 +114,7 @@ describe('fifteen jobs, while users log in at the nodes in turn', () => {
     for (let turn = 0; turn < 100 && (await queue.root('squeue -h')) !== ''; turn++) {
       const node = turn % 2 === 0 ? 'n1' : 'n2';
       await delay(5000);
-      queue.told[node] = { hardware, people: [21_001] };
+      queue.told[node] = inUse;
       await delay(5000);
       queue.told[node] = { hardware };
     }
@@ -137,7 +138,7 @@ describe('fifteen jobs, while users log in at the nodes in turn', () => {
 describe('with `sleep_after`', () => {
   it('an idle node is shut down, but not one with a user', async () => {
     await poll(() => queue.states()).toBe(bothIdle);
-    queue.told.n1 = { hardware, people: [21_001] };
+    queue.told.n1 = inUse;
     queue.addToSlurmConf('SuspendTimeout=5\nResumeTimeout=30\n');
     setInFarm(queue.directory, ['batch'], { queue: 'slurm', sleep_after: '10s' });
     await poll(() => logged('off')).toEqual(['n2']);
@@ -160,7 +161,7 @@ describe('with `sleep_after`', () => {
     await poll(() => queue.doctor()).toContain(
       'n2: the node takes no jobs: farm: did not boot when it was woken; farm status says leaving',
     );
-    queue.told.n2 = { hardware, people: [21_001] };
+    queue.told.n2 = inUse;
     queue.boot('n2');
     await poll(() => queue.states()).toMatch(/^n2 (idle|allocated) none$/m);
   });
