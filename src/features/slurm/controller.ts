@@ -273,7 +273,9 @@ class Controller {
 
   private async switchNodes(seen: readonly NodeStatus[]): Promise<void> {
     const { directory } = this.options;
-    if (this.farm.batch?.sleepSeconds === undefined || seen.length === 0) return;
+    const sleeps = this.farm.batch?.sleepSeconds !== undefined;
+    if (!sleeps) for (const order of ['on', 'off']) this.problems.forget(`switch nodes ${order}`);
+    if (!sleeps || seen.length === 0) return;
     const used = seen.filter(mustStayOn).map(({ name }) => name);
     const awake = joinLists(renderedSettings(directory).get('SuspendExcNodes'), ...used);
     if (this.awake !== awake) await slurm(directory, 'scontrol', ['update', `SuspendExcNodes=${awake}`]);

@@ -62,6 +62,11 @@ export class ProblemRecorder {
     }
   }
 
+  /** Drops the failure of a step that will not be repeated. */
+  forget(step: string): void {
+    this.failures.delete(step);
+  }
+
   /** Looks for munge rejections in slurmctld's log. */
   scanLogLine(line: string, now: number): void {
     const [, refused] = /Munge decode failed: (Invalid|Expired|Rewound) credential/.exec(line) ?? [];
