@@ -124,12 +124,13 @@ it('the root outlasts an exhausted memory and a full /var/tmp', async () => {
   const [command, sum] = sumOf('usr/lib/x86_64-linux-gnu');
   const processes = "pgrep -f '^@.*farm-pack'";
   const before = await onConsole(lab, 'n1', processes);
-  const exhaust =
-    'cat /dev/zero >/var/tmp/full; systemd-run --wait -q tail /dev/zero; echo written >/etc/mark; cat /etc/mark';
+  // Which process needs the last free page is a matter of chance.
+  const hogs = 'for _ in 1 2 3; do systemd-run --wait -q tail /dev/zero; done';
+  const exhaust = `cat /dev/zero >/var/tmp/full; ${hogs}; echo written >/etc/mark; cat /etc/mark`;
   const said = await onConsole(lab, 'n1', `(${command}) >/run/sum & ${exhaust}; wait; cat /run/sum`, 900);
   expect(said).toContain('written');
   expect(said).toContain(sum);
-  expect(await onConsole(lab, 'n1', "dmesg | grep -c 'Killed process .*(tail)'")).toBe('1');
+  expect(await onConsole(lab, 'n1', "dmesg | grep -c 'Killed process .*(tail)'")).toBe('3');
   expect(await onConsole(lab, 'n1', processes)).toBe(before);
 }, 1_200_000);
 
@@ -137,6 +138,7 @@ it('a PC boots by NFS while the overlays are too large to be kept in memory', as
   const film = join(directory, 'overlays/root/root/film');
   writeFileSync(film, Buffer.alloc(65 << 20));
   await vi.waitFor(() => expect(farm(directory, 'status')).toContain('boot from an NFS root'), 60_000);
+  await lab.power('n3', 'off');
   await lab.power('n3', 'on');
   await vi.waitFor(() => expect(readFileSync(lab.consoleLog('n3'), 'latin1')).toContain('root mounted'), 600_000);
   await waitForNodes(directory, ['n3'], ({ stage }) => stage === 'up', 600);

@@ -27,7 +27,7 @@ attach_stream() {
     # The first character of the path becomes the `@` by which systemd spares the process.
     if ! stream_device=$(/bin/farm-pack stream "$url" /run/farm/root.pieces 2>/run/farm/pack.log </dev/null); then
         failure=$(tail -n 1 /run/farm/pack.log)
-        case $failure in *'needs Linux'* | *'has no driver'* | *'NBD device'*) version_failure "$failure" ;; esac
+        case $failure in *'has no driver'* | *'NBD device'*) version_failure "$failure" ;; esac
         return 1
     fi
     streamed_url=$url

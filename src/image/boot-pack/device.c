@@ -48,11 +48,11 @@ static void lock_memory(void) {
   if (mlockall(MCL_CURRENT) < 0 || mlockall(MCL_FUTURE | MCL_ONFAULT) < 0) fail("cannot lock the memory: %m");
 }
 
-// A keeper inherits all of this.
+// A keeper inherits all of this. It must not be an I/O flusher (PR_SET_IO_FLUSHER): such a process can neither swap nor
+// start the OOM killer, and would spin for ever while all others wait for its reads. Nothing is written to its device,
+// so freeing memory never waits for it.
 static void become_indispensable(void) {
   write_setting("/proc/self/oom_score_adj", "-1000");
-  // Its allocations must not wait for I/O, which may be its own.
-  if (prctl(PR_SET_IO_FLUSHER, 1, 0, 0, 0) < 0) fail("a streamed root needs Linux 5.7 or newer: %m");
   // Every program's page faults wait for it.
   if (setpriority(PRIO_PROCESS, 0, -20) < 0 || chdir("/") < 0) fail("cannot prepare the process: %m");
   const int ignored[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2, SIGCHLD};

@@ -61,7 +61,7 @@ export interface InitramfsOptions {
   readonly signal: AbortSignal;
 }
 
-/** The first kernel with PR_SET_IO_FLUSHER, which farm-pack needs to serve a root. */
+/** The oldest kernel that gets a streamed root. Older ones, such as EL8's, have never been tried with it. */
 const firstThatStreams = '5.7';
 
 export interface Initramfs {

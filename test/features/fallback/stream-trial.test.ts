@@ -11,7 +11,6 @@ const hasBusybox = ['/bin/busybox', '/usr/bin/busybox'].some((path) => existsSyn
 it.runIf(hasBusybox).each([
   ['the kernel has no driver nbd: No such file or directory', true],
   ['cannot make an NBD device: Invalid argument', true],
-  ['a streamed root needs Linux 5.7 or newer: Invalid argument', true],
   ['cannot get /images/a/0123456789ab/root.squashfs from the server: Connection refused', false],
 ])('the error "%s" fails a trial: %s', (error, fails) => {
   const top = temporaryDirectory();
