@@ -1,4 +1,4 @@
-// Times one emulated PC for each side, with a server to itself: until its login dialog, and until Writer has its window.
+// Times an emulated PC for each side, with a server to itself, until its login dialog and until Writer's window.
 import { linkSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { squashfsFile } from '../../src/image/manifest.ts';

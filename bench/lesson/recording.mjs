@@ -1,6 +1,6 @@
 // Reads and writes the files of recording/. Each phase has PHASE.nfs.txt (bench/nfs/recording.mjs) and PHASE.blocks.txt.
 // A line of the latter is a read of the squashfs: offset, bytes, and how many later reads began before it ended.
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { formatRecording, readRecording } from '../nfs/recording.mjs';
 
@@ -8,13 +8,6 @@ import { formatRecording, readRecording } from '../nfs/recording.mjs';
 const phases = ['boot', 'desktop', 'firefox', 'writer'];
 
 const file = (name) => fileURLToPath(new URL(`recording/${name}`, import.meta.url));
-
-/** Returns the sides whose files are missing. */
-export function unrecorded(/** @type {readonly string[]} */ sides) {
-  const has = (kind) => phases.every((phase) => existsSync(file(`${phase}.${kind}.txt`)));
-  // The blocks decide the size of the squashfs, which the image of every side has.
-  return [...(has('blocks') ? [] : ['stream']), ...(sides.includes('nfs') && !has('nfs') ? ['nfs'] : [])];
-}
 
 function readBlocks(phase) {
   const lines = readFileSync(file(`${phase}.blocks.txt`), 'utf8')

@@ -3,7 +3,7 @@
 //
 // The sides:
 // - peer: dnsmasq, nginx, and a squashfs on nfs-ganesha, which each PC reads as LTSP's loop device does
-// - nfs: farm with `root: nfs`, and the boot pack if the server advises it; record it first
+// - nfs: farm with `root: nfs`, and the boot pack if the server advises it
 // - stream: farm with `root: stream`; each PC runs the real farm-pack, and compares every byte that it reads
 //
 // A PC needs no time to compute. With Firefox it makes the calls of bench/home/firefox-classroom.txt to its home. When
@@ -14,7 +14,7 @@
 //   limit. It divides neither the size of pieces nor the product's timeouts, so use the smallest that leaves this
 //   machine's CPUs some idle time. farm-pack keeps what it reads, so each PC needs 400 MB of memory, divided by this.
 // --timeout: the seconds after which a round fails
-// --alone: instead of replaying, times one PC with the classroom image in QEMU
+// --alone: instead of replaying, times a PC with the classroom image in QEMU for each side, all at once
 // --record: instead of replaying, boots the classroom image in QEMU and writes the sides' files in bench/lesson/recording/
 // --smoke: a few PCs, and a small part of the lesson
 import { between, flag, listOf, oneOf, readOptions } from '../../scripts/options.mjs';
@@ -22,15 +22,15 @@ import { bootPackages, stormPackages } from '../../scripts/ready.mjs';
 import { loginCalls, replayAll } from '../home/loads/logins.mjs';
 import { checkedCalls } from '../home/user.mjs';
 import { bundle } from '../support/bundle.mjs';
-import { prepare, refuse } from '../support/prepare.mjs';
+import { prepare } from '../support/prepare.mjs';
 import { isSmoke } from '../support/smoke.mjs';
 import { record } from './record.mjs';
-import { readLesson, unrecorded } from './recording.mjs';
+import { readLesson } from './recording.mjs';
 
 const { values } = readOptions(import.meta.url, {
   pcs: { type: 'string', default: isSmoke ? '3' : '30', check: between(1, 1000) },
   apart: { type: 'string', default: '0', check: between(0, 600) },
-  sides: { type: 'string', default: 'peer,stream', check: listOf(oneOf('peer', 'nfs', 'stream')) },
+  sides: { type: 'string', default: 'peer,nfs,stream', check: listOf(oneOf('peer', 'nfs', 'stream')) },
   rounds: { type: 'string', default: isSmoke ? '1' : '3', check: between(1, 20) },
   scale: { type: 'string', default: isSmoke ? '20' : '10', check: between(1, 100) },
   timeout: { type: 'string', default: isSmoke ? '150' : '3600', check: between(1, 86_400) },
@@ -51,9 +51,6 @@ if (values.record || values.alone) {
   process.exit(0);
 }
 
-const missing = unrecorded(sides);
-if (missing.length > 0)
-  refuse(`the lesson is not recorded\n  record it: npm run bench:lesson -- --record --sides ${missing.join(',')}`);
 await prepare({ needsRoot: true, packages: stormPackages });
 const { bench } = /** @type {typeof import('./bench.ts')} */ (await import(await bundle('lesson/bench')));
 const scale = Number(values.scale);

@@ -48,16 +48,16 @@ export function scaleLesson({ image, steps: recorded }: Lesson, scale: number): 
   const steps = withoutRepeats(recorded);
   const kept = chooseStripes(steps, Math.ceil(image.bytes.squashfs / stripeBytes), scale);
   const places = new Map(kept.map((stripe, index) => [stripe, index * stripeBytes]));
-  const move = (read: BlockRead): BlockRead => ({
-    ...read,
-    offset: (places.get(stripeOf(read)) ?? 0) + (read.offset % stripeBytes),
-  });
+  const move = (read: BlockRead): BlockRead[] => {
+    const place = places.get(stripeOf(read));
+    return place === undefined ? [] : [{ ...read, offset: place + (read.offset % stripeBytes) }];
+  };
   const packed = new Set(image.packedPaths);
   const isFromServer = ({ operation, path }: Call): boolean => operation !== 'read' || !packed.has(path);
   const scaled = (calls: readonly Call[]): Call[] => forMadeUpFiles(scaleCalls(calls, scale));
   const scaledSteps = steps.map(({ phase, blocks, calls }) => ({
     phase,
-    blocks: only(blocks, (read) => places.has(stripeOf(read))).map(move),
+    blocks: only(blocks, (read) => places.has(stripeOf(read))).flatMap(move),
     calls: {
       plain: scaled(calls),
       withPack: scaled(phase === 'boot' ? withPack(calls, image.packedPaths) : calls.filter(isFromServer)),
