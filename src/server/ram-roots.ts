@@ -78,7 +78,7 @@ export class RamRoots {
 
   /**
    * Runs `work` without blocking the server, on a farm that has all edits up to this call. It keeps the edition of the
-   * last turn if that has them, or a series of edits would make each waiting request begin anew. Resolves to undefined
+   * last turn if that has them, or a series of edits would make each waiting request start again. Resolves to undefined
    * if the node has been removed.
    */
   private inTurn<Result>(

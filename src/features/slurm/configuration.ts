@@ -17,10 +17,10 @@ import { type Files, type SlurmConfiguration, slurmConfiguration } from './slurm
 import type { SlurmImages } from './slurm-image.ts';
 import { hostsFile, hostsText } from './slurmctld.ts';
 import { readFiles, syncFiles } from './sync-files.ts';
-import { blame, isComplaint, reasonOf, unheededLines } from './unheeded-lines.ts';
+import { blame, isErrorLine, reasonOf, unheededLines } from './unheeded-lines.ts';
 
-/** The most complaints that are kept from one reading of the files. */
-const maxComplaints = 200;
+/** The most error lines that are kept from one reading of the files. */
+const maxErrorLines = 200;
 
 interface Written extends SlurmConfiguration {
   /** When the administrator's files were saved. Saving one again repeats a refused attempt. */
@@ -41,15 +41,15 @@ function refusedLine(line: ConfLine, reason: string): FarmError {
 export class Configuration {
   private readonly paths: BatchPaths;
   private current: Written | undefined;
-  /** What the present files have replaced, until slurmctld has accepted them. */
+  /** The previous files, which are kept until slurmctld has accepted the present ones. */
   private former: { readonly files: Files; readonly written: Written | undefined } | undefined;
   private refusal: { readonly of: Written; readonly error: FarmError } | undefined;
   /** True if slurmctld has run since it last exited without a change of its files. */
   private hasWorked = false;
-  /** What slurmctld has said of the files that it is reading, and how often it has answered since. */
-  private reading: { readonly complaints: string[]; answers: number } | undefined;
-  /** What it has said of the files with which it runs. */
-  private complaints: readonly string[] = [];
+  /** The errors that slurmctld has logged while it reads new files, and the number of its answers since. */
+  private reading: { readonly errorLines: string[]; answers: number } | undefined;
+  /** The errors that it has logged about the files with which it runs. */
+  private errorLines: readonly string[] = [];
 
   constructor(directory: string) {
     this.paths = batchPaths(directory);
@@ -95,39 +95,39 @@ export class Configuration {
         const hint = `run: ${installCommand('libnss-systemd')}`;
         throw new FarmError('batch.conf', 'the server cannot look up SlurmUser, which is the user slurm', hint, error);
       }
-      const complaints = error.stderr.filter(isComplaint);
-      throw this.blamedError(ownLines, complaints) ?? this.plainError(complaints[0] ?? error.message);
+      const errorLines = error.stderr.filter(isErrorLine);
+      throw this.blamedError(ownLines, errorLines) ?? this.plainError(errorLines[0] ?? error.message);
     }
   }
 
-  private blamedError(lines: readonly ConfLine[], complaints: readonly string[]): FarmError | undefined {
-    const blames = complaints.flatMap((each) => blame(lines, each) ?? []);
+  private blamedError(lines: readonly ConfLine[], errorLines: readonly string[]): FarmError | undefined {
+    const blames = errorLines.flatMap((each) => blame(lines, each) ?? []);
     const found = blames.find(({ isCertain }) => isCertain) ?? blames[0];
     return found && refusedLine(found.line, found.reason);
   }
 
-  private plainError(complaint: string): FarmError {
+  private plainError(errorLine: string): FarmError {
     return new FarmError(
       'batch.conf',
-      `the old configuration stays, because Slurm refuses the new one: ${reasonOf(complaint)}`,
+      `the old configuration stays, because Slurm refuses the new one: ${reasonOf(errorLine)}`,
       `correct the files in ${this.paths.own}`,
     );
   }
 
   /** Tells that slurmctld is about to read the files. */
   beginReading(): void {
-    this.reading = { complaints: [], answers: 0 };
+    this.reading = { errorLines: [], answers: 0 };
   }
 
   scanLogLine(line: string): void {
-    const complaints = this.reading?.complaints;
-    if (complaints !== undefined && complaints.length < maxComplaints && isComplaint(line)) complaints.push(line);
+    const errorLines = this.reading?.errorLines;
+    if (errorLines !== undefined && errorLines.length < maxErrorLines && isErrorLine(line)) errorLines.push(line);
   }
 
   /** Tells that slurmctld answers, with the present files. It starts some plugins only after its first answer. */
   noteAnswer(): void {
     if (this.reading === undefined || ++this.reading.answers < 2) return;
-    this.complaints = this.reading.complaints;
+    this.errorLines = this.reading.errorLines;
     this.reading = this.former = undefined;
     this.hasWorked = true;
   }
@@ -135,7 +135,7 @@ export class Configuration {
   /** Tells that slurmctld has exited. Returns true if new files were the cause, and the old ones are back. */
   noteExit(): boolean {
     const { current, former, reading } = this;
-    const error = current && former && reading && this.causeOfExit(current, former.written, reading.complaints);
+    const error = current && former && reading && this.causeOfExit(current, former.written, reading.errorLines);
     this.reading = undefined;
     if (current === undefined || former === undefined || error === undefined) {
       // If the old files fail too, the new ones may not be at fault.
@@ -164,7 +164,7 @@ export class Configuration {
 
   /** Throws `batch.unheeded` if slurmctld runs, but some of the administrator's lines have no effect. */
   checkEffect(): void {
-    const unheeded = unheededLines(this.current?.ownLines ?? [], this.complaints);
+    const unheeded = unheededLines(this.current?.ownLines ?? [], this.errorLines);
     if (unheeded.length > 0)
       throw new FarmError('batch.unheeded', unheeded.join('; '), 'correct or remove these lines');
   }

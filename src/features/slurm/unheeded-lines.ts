@@ -20,7 +20,7 @@ export interface Blame {
 }
 
 /** Returns true for a line of Slurm's log that may say that a setting has no effect. */
-export function isComplaint(logLine: string): boolean {
+export function isErrorLine(logLine: string): boolean {
   return /\b(error|fatal):|DefaultTime exceeds/.test(logLine);
 }
 
@@ -52,11 +52,11 @@ export function blame(lines: readonly ConfLine[], logLine: string): Blame | unde
     : { line: best.line, reason, isCertain: best.ofSettings > 0 };
 }
 
-/** Returns a message for each line that has no effect. `complaints` are slurmctld's, from when it read the lines. */
-export function unheededLines(lines: readonly ConfLine[], complaints: readonly string[]): readonly string[] {
-  const ofSlurm = complaints.flatMap((each) => blame(lines, each) ?? []).filter(({ isCertain }) => isCertain);
+/** Returns a message for each line that has no effect. `errorLines` are slurmctld's, from when it read the lines. */
+export function unheededLines(lines: readonly ConfLine[], errorLines: readonly string[]): readonly string[] {
+  const ofSlurm = errorLines.flatMap((each) => blame(lines, each) ?? []).filter(({ isCertain }) => isCertain);
   const first = new Map(ofSlurm.toReversed().map(({ line, reason }) => [line, `slurmctld says: ${reason}`]));
-  const canSleep = complaints.every((each) => !each.includes('NULL SuspendProgram'));
+  const canSleep = errorLines.every((each) => !each.includes('NULL SuspendProgram'));
   const hasDatabase = lines.some(({ settings }) => settings.get('AccountingStorageType')?.endsWith('slurmdbd'));
   return lines.flatMap((line) => {
     const problem =

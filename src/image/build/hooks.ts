@@ -55,7 +55,7 @@ export const hostFiles: ReadonlySet<string> = new Set([
   ...Object.values(buildFiles),
 ]);
 
-/** What a build's apt gets besides the recipe's files. */
+/** The settings of a build's apt, apart from the recipe's files. */
 export interface AptSettings {
   readonly mirror: string;
   /** Lines of apt.conf, or none. */

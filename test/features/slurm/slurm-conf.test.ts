@@ -209,13 +209,13 @@ describe("Slurm's messages", () => {
   });
 
   it('name the lines without effect, but none for the errors of a working queue', () => {
-    const complaints = [
+    const errorLines = [
       'slurmctld: error: Could not open node state file /var/lib/slurm/slurmctld/node_state: No such file or directory',
       'slurmctld: error: Nodes n1 not responding',
       'slurmctld: error: _get_group_members: Could not find configured group guests',
       'slurmctld: error: power_save module disabled, NULL SuspendProgram',
     ];
-    expect(unheededLines(lines, complaints)).toEqual([
+    expect(unheededLines(lines, errorLines)).toEqual([
       'batch/conf/slurm.conf:2: slurmctld says: Could not find configured group guests',
       expect.stringContaining('slurm.conf:3: /var/log/slurmctld.log is lost'),
       'batch/conf/slurm.conf:4: nodes sleep only with `sleep_after` in farm.yaml',
