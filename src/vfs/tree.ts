@@ -201,7 +201,8 @@ export interface Tree {
   removeDirectory(directory: ObjectId, name: Name): Eventually<void>;
   /** Like rename(2): replaces an existing target, and does nothing if both names link to one object. */
   rename(from: ObjectId, name: Name, to: ObjectId, newName: Name): Eventually<void>;
-  space(): Space;
+  /** Returns the size and the free space. For a `uid` with a quota, they are those of the quota. */
+  space(uid?: number): Space;
   /**
    * Resolves once the metadata changes so far are on disk: those of these objects, or else all. In a shared path with
    * `async`, `commit` and a call with `ids` resolve earlier.

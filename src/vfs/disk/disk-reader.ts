@@ -440,7 +440,12 @@ export class DiskReader {
     return this.operation(() => this.files.read(this.numbers.get(id), target, offset));
   }
 
-  space(): Space {
+  space(uid?: number): Space {
+    const disk = this.diskSpace();
+    return uid === undefined ? disk : (this.limits.quotas?.within(disk, uid) ?? disk);
+  }
+
+  private diskSpace(): Space {
     const { jobs, rootFd, limits } = this;
     return this.operation(() => {
       if (limits.freeSpace !== undefined || !jobs.defersReads) return limits.freeSpace?.space ?? spaceOf(rootFd);

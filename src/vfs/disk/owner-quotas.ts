@@ -5,7 +5,7 @@ import type { Clock } from '../../base/clock.ts';
 import { errorMessage } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { hasRoom } from '../private/quota.ts';
-import { TreeError } from '../tree.ts';
+import { type Space, TreeError } from '../tree.ts';
 import { chargedBytes, countUsage } from './owner-usage.ts';
 
 /** Returns byte limits by uid. Unlisted users are unlimited. */
@@ -72,6 +72,15 @@ export class OwnerQuotas {
     this.warnedUids.add(uid);
     this.refusedBytes.set(uid, bytes + (this.reserved.get(uid) ?? 0));
     throw new TreeError('DQUOT', `user ${uid} has reached the quota of ${quota} bytes`);
+  }
+
+  /** Returns the part of the disk's space that a user may have, which df(1) and file managers then show. */
+  within(disk: Space, uid: number): Space {
+    const quota = this.options.limits().get(uid);
+    if (quota === undefined) return disk;
+    this.rescanIfOlder(rescanAgeMs.writing);
+    const left = Math.max(0, quota - (this.used.get(uid) ?? 0));
+    return { ...disk, totalBytes: Math.min(disk.totalBytes, quota), freeBytes: Math.min(disk.freeBytes, left) };
   }
 
   /** Takes over a refusal of an earlier process, once the usage is known by which to judge it. */

@@ -188,8 +188,8 @@ class TaggedDiskTree implements Tree {
     return await this.disk.rename(from, this.existing(from, name), to, this.nameToCreate(to, newName));
   }
 
-  space(): Space {
-    return this.disk.space();
+  space(uid?: number): Space {
+    return this.disk.space(uid);
   }
 
   stable(ids?: readonly ObjectId[]): Promise<void> {

@@ -67,6 +67,17 @@ async function outcomes<Value>(values: readonly Value[], act: (value: Value) => 
   return results;
 }
 
+test('an owner with a quota sees it as the size of the disk, and others see the disk', async () => {
+  await open(100 * KiB);
+  await create('a');
+  const { freeBytes } = tree.space(uid);
+  await fill('a', 84 * KiB);
+  expect(tree.space(uid)).toMatchObject({ totalBytes: 100 * KiB, freeBytes: freeBytes - 80 * KiB });
+  limits.set(uid, 40 * KiB);
+  expect(tree.space(uid)).toMatchObject({ totalBytes: 40 * KiB, freeBytes: 0 });
+  expect(tree.space(uid + 1).totalBytes).toBe(tree.space().totalBytes);
+});
+
 test('an owner at quota can overwrite, truncate and remove, then write again, and is logged once', async () => {
   await open(100 * KiB);
   await create('a');

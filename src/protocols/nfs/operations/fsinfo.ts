@@ -32,7 +32,7 @@ function serverInfo({ transferMax: transfer, fileSizeMax: fileSize }: ProtocolLi
 }
 
 export function fsstat(request: Request, handle: FileHandle): FsstatResult {
-  return inspect(request, handle, ({ tree }) => ({ space: tree.space() }), 'attributes');
+  return inspect(request, handle, ({ tree, user }) => ({ space: tree.space(user.uid) }), 'attributes');
 }
 
 export function fsinfo(request: Request, handle: FileHandle): FsinfoResult {
