@@ -1,6 +1,7 @@
 // Prints users as a table, as JSON or as password slips.
 
 import { join } from 'node:path';
+import type { Translated } from '../../base/language.ts';
 import { printable } from '../../base/printable.ts';
 import { configFile } from '../../config/directory.ts';
 import { exposesHashes } from '../../config/edit/history/exposed-hashes.ts';
@@ -8,6 +9,7 @@ import type { Farm } from '../../config/farm.ts';
 import type { UserDescription } from '../../config/feature-settings.ts';
 import { featureSettings } from '../../config/features.ts';
 import type { UserAccount } from '../../config/users/accounts.ts';
+import { farmLanguage } from '../../overlays/image-language.ts';
 import { countOf } from '../../users/count.ts';
 import { unsharedProfiles } from '../../users/home-findings.ts';
 import { table } from '../text.ts';
@@ -70,17 +72,27 @@ function exitUnprinted({ message }: Error): void {
 
 const cutLine = `${'- '.repeat(20).trimEnd()}\n`;
 
+/** The words before the login and the password, with the spaces that align them. */
+const slipLabels: Translated<readonly [string, string]> = {
+  en: ['login:     ', 'password:  '],
+  de: ['Benutzername:  ', 'Passwort:      '],
+  fr: ['Identifiant :   ', 'Mot de passe :  '],
+  es: ['Usuario:     ', 'Contraseña:  '],
+  it: ['Nome utente:  ', 'Password:     '],
+};
+
 /** Prints a cut-out slip per generated password. Nothing else goes to stdout, so it can be piped to a printer. */
 export function printSlips(farm: Farm, generated: ReadonlyMap<string, string>): void {
   if (generated.size === 0) return;
   const titleOf = (user: UserAccount): string => [user.fullName ?? user.name, ...labelsOf(user)].join(', ');
   const titleCounts = countOf(farm.users.map(titleOf));
+  const [login, password] = slipLabels[farmLanguage(farm)];
   const slips = usersNamed(farm, [...generated.keys()]).map((user) => {
     const title = titleOf(user);
     // Namesakes must each get their own slip.
     const more = titleCounts.get(title) === 1 ? [] : descriptions(user).flatMap(({ distinction }) => distinction ?? []);
     const heading = printable([title, ...more].join(', '));
-    return `\n  ${heading}\n  login:     ${user.name}\n  password:  ${generated.get(user.name)}\n\n`;
+    return `\n  ${heading}\n  ${login}${user.name}\n  ${password}${generated.get(user.name)}\n\n`;
   });
   process.stdout.write(`${cutLine}${slips.join(cutLine)}${cutLine}`);
   printNotice('passwords are shown only this once; for a lost one: farm user passwd --make-password LOGIN');

@@ -13,7 +13,7 @@ import { withAccounts } from '../../../config/users/server-account-files.ts';
 import { archivedEntries, archivePath } from '../../../users/archive.ts';
 import { homesPath } from '../../../users/homes.ts';
 import { classesName } from '../classes.ts';
-import { collectedName } from '../handouts/lesson.ts';
+import { anyCollectedName } from '../handouts/folder-names.ts';
 import type { Leaver } from './leavers.ts';
 
 /** A file, or a directory with the number and size of the files to delete in it. The path is the one on nodes. */
@@ -115,6 +115,6 @@ function wholeDirectories(farm: Farm, leavers: readonly Leaver[], homes: readonl
     (group) => !group.startsWith('class-'),
   );
   const classes = `class-[^/]*|${anyOf(['class', ...ownNames])}`;
-  const collected = `.+/${collectedName}/(${classes})/[^/]+/(${anyOf(leavers.map(({ name }) => name))})`;
+  const collected = `.+/${anyCollectedName}/(${classes})/[^/]+/(${anyOf(leavers.map(({ name }) => name))})`;
   return `\\./(${anyOf([...homes, ...archived])}|${collected})(/.*)?`;
 }

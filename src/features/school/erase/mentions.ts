@@ -5,7 +5,7 @@ import type { Farm } from '../../../config/farm.ts';
 import { closing, inSharedPath } from '../../../users/directory-fds.ts';
 import { fdPath, withPathFd } from '../../../vfs/disk/descriptors.ts';
 import { noteName } from '../handouts/collect.ts';
-import { collectedName } from '../handouts/lesson.ts';
+import { anyCollectedName } from '../handouts/folder-names.ts';
 import { pathText } from '../handouts/report.ts';
 import { below, maxDepth } from '../handouts/source-folder.ts';
 import { findIn, sharedPaths } from './leaver-files.ts';
@@ -13,7 +13,7 @@ import type { Leaver } from './leavers.ts';
 
 /** The largest note that is read. Any user can make a file of that name. farm writes none as large as this. */
 const maxNoteBytes = 16 * 1024 * 1024;
-const notes = ['-maxdepth', String(maxDepth), '-name', noteName, '-regex', `.+/${collectedName}(/[^/]+){3}`];
+const notes = ['-maxdepth', String(maxDepth), '-name', noteName, '-regex', `.+/${anyCollectedName}(/[^/]+){3}`];
 
 /** Gets a handle of a note, and its text without the leavers' lines. */
 type Visit = (handle: number, rest: string) => void;

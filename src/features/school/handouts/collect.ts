@@ -11,7 +11,7 @@ import { copyEntries, makePath } from './copy-folder.ts';
 import type { TransferOptions } from './hand-out.ts';
 import { givenName, withSuffix } from './handout-name.ts';
 import { HomeWriter, withStaging } from './home-writer.ts';
-import { collectedName, handoutsName, type Lesson } from './lesson.ts';
+import { type Lesson, unlessHomeless } from './lesson.ts';
 import { problemsOf } from './outcome.ts';
 import { failedReport, omissionTexts, pathText } from './report.ts';
 import { type Listing, reasonOf, SourceFolder, totalBytes } from './source-folder.ts';
@@ -23,6 +23,8 @@ export const noteName = 'INCOMPLETE.txt';
 
 interface Work extends Listing {
   readonly pupil: UserAccount;
+  /** In her home. */
+  readonly path: Components;
 }
 
 /** Throws `FarmError` `handout.folder`, `handout.no-room`, `handout.blocked`, `handout.incomplete`. */
@@ -31,17 +33,19 @@ export async function collect(options: TransferOptions): Promise<Report> {
   const { teacher, schoolClass } = lesson;
   const given = lesson.folderPath(folder);
   const name = (given.length > 1 ? givenName(lesson, given) : undefined) ?? given.at(-1) ?? '';
-  const path = [handoutsName, teacher.name, name];
-  const found = lesson.pupils.map((pupil) => findWork(lesson, pupil, path));
+  const usual = lesson.usualHandoutsPath();
+  const found = lesson.pupils.map((pupil) =>
+    findWork(lesson, pupil, [...(unlessHomeless(() => lesson.handoutsPath(pupil)) ?? usual), name]),
+  );
   const works = found.filter((each) => 'pupil' in each);
   if (works.length === 0)
     throw new FarmError(
       'handout.folder',
-      `no pupil of ${schoolClass.name} has the folder ${pathText(path)}`,
+      `no pupil of ${schoolClass.name} has the folder ${pathText([...usual, name])}`,
       'farm user handouts lists what can be collected',
     );
   const room = usableShare * Math.min(await lesson.quotaRoom(teacher), lesson.diskRoom());
-  const parent = [collectedName, schoolClass.group];
+  const parent = lesson.collectedPath();
   const directoryBytes = (parent.length + 1 + works.length) * minChargedBytes;
   if (room <= directoryBytes)
     throw new FarmError(
@@ -57,7 +61,7 @@ export async function collect(options: TransferOptions): Promise<Report> {
       const target = unfinished(
         claimName(withSuffix(name, ''), (each) => writer.addDirectory(unfinished(each), 0o700)),
       );
-      const copied = copyFairly(works, room - directoryBytes, { ...options, writer, path, target });
+      const copied = copyFairly(works, room - directoryBytes, { ...options, writer, target });
       const pupils = found.flatMap((each) => ('pupil' in each ? (copied.get(each) ?? []) : each));
       const finished = finish(writer, target, name, pupils);
       return { folder: `${teacher.home}/${pathText([...parent, finished])}`, leftOut: [], pupils };
@@ -72,7 +76,7 @@ export async function collect(options: TransferOptions): Promise<Report> {
 
 function findWork(lesson: Lesson, pupil: UserAccount, path: Components): Work | PupilReport {
   try {
-    return { pupil, ...lesson.inHome(pupil, (home) => new SourceFolder(home, path, pupil.uid).list()) };
+    return { pupil, path, ...lesson.inHome(pupil, (home) => new SourceFolder(home, path, pupil.uid).list()) };
   } catch (error) {
     const reason = systemCode(error) === 'ENOENT' ? 'there is no such folder' : reasonOf(error);
     return failedReport(pupil.name, `${pathText(path)}: ${reason}`);
@@ -102,19 +106,17 @@ function finish(writer: HomeWriter, target: Components, name: string, pupils: re
 
 interface Collection extends TransferOptions {
   readonly writer: HomeWriter;
-  /** In each pupil's home. */
-  readonly path: Components;
   /** In the teacher's home. */
   readonly target: Components;
 }
 
 /** Each pupil gets an equal share of `room`. The smallest go first, and leave the rest of theirs to the others. */
 function copyFairly(works: readonly Work[], room: number, collection: Collection): ReadonlyMap<Work, PupilReport> {
-  const { lesson, maxBytes, writer, path } = collection;
+  const { lesson, maxBytes, writer } = collection;
   const reports = new Map<Work, PupilReport>();
   let remaining = room;
   for (const work of [...works].sort((a, b) => totalBytes(a.entries) - totalBytes(b.entries))) {
-    const { pupil, entries } = work;
+    const { pupil, path, entries } = work;
     const share = remaining / (works.length - reports.size);
     const target = [...collection.target, pupil.name];
     try {

@@ -6,7 +6,7 @@ import { Heap, type HeapItem } from '../../../base/heap.ts';
 import { lstatAt } from '../../../vfs/disk/descriptors.ts';
 import type { Components } from '../../../vfs/disk/search.ts';
 import type { Handouts } from '../page/schemas.ts';
-import { collectedName } from './lesson.ts';
+import { collectedNames } from './folder-names.ts';
 import { pathText } from './report.ts';
 import { below, maxDepth, namesIn } from './source-folder.ts';
 
@@ -45,7 +45,7 @@ function walk(home: number, visit: (path: string) => boolean): boolean {
   enter([], 1);
   for (let siblings = queue.first(); siblings !== undefined; siblings = queue.first()) {
     queue.remove(siblings);
-    for (const path of siblings.paths.filter((each) => pathText(each) !== collectedName)) {
+    for (const path of siblings.paths.filter((each) => !Object.values(collectedNames).includes(pathText(each)))) {
       if (!visit(pathText(path))) return false;
       if (remaining > 0 && path.length < maxDepth) enter(path, siblings.rank);
     }

@@ -33,7 +33,8 @@ export async function handOut(options: TransferOptions): Promise<Report> {
   for (const pupil of lesson.pupils) {
     try {
       const quotaRoom = await lesson.quotaRoom(pupil);
-      pupils.push(await deliver({ ...options, ...plan, pupil, quotaRoom }));
+      const target = [...lesson.handoutsPath(pupil), plan.name];
+      pupils.push(await deliver({ ...options, ...plan, target, pupil, quotaRoom }));
     } catch (error) {
       pupils.push(failedReport(pupil.name, reasonOf(error)));
     }

@@ -3,9 +3,11 @@
 import { existsSync, fstatSync, statfsSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError, systemCode } from '../../../base/errors.ts';
+import type { Language } from '../../../base/language.ts';
 import { sharedDirectory } from '../../../config/directory.ts';
 import type { Farm } from '../../../config/farm.ts';
 import type { UserAccount } from '../../../config/users/accounts.ts';
+import { farmLanguage } from '../../../overlays/image-language.ts';
 import { userQuotas } from '../../../roots/user-quotas.ts';
 import { inSharedPath } from '../../../users/directory-fds.ts';
 import { homesPath } from '../../../users/homes.ts';
@@ -15,13 +17,9 @@ import type { Components } from '../../../vfs/disk/search.ts';
 import { classesName, classKey, type SchoolClass } from '../classes.ts';
 import { sharesHomes } from '../homes.ts';
 import { classNamed, pupilsByClass, teaches } from '../teaching.ts';
+import { collectedNames, folderInHome, handoutsNames } from './folder-names.ts';
 import { Receipts } from './receipts.ts';
 import { below, reasonOf } from './source-folder.ts';
-
-/** In a pupil's home; it has a folder for each teacher. */
-export const handoutsName = 'Handouts';
-/** In a teacher's home; it has a folder for each class. */
-export const collectedName = 'Collected';
 
 export class Lesson {
   readonly teacher: UserAccount;
@@ -29,11 +27,13 @@ export class Lesson {
   readonly pupils: readonly UserAccount[];
   readonly receipts: Receipts;
   private readonly farm: Farm;
+  private readonly language: Language;
   private classFolderUsage: Promise<ReadonlyMap<number, number>> | undefined;
 
   /** Throws `FarmError` `users.no-class`, `users.not-teacher`, `handout.no-home`. */
   constructor(farm: Farm, login: string, className: string) {
     this.farm = farm;
+    this.language = farmLanguage(farm);
     this.schoolClass = classNamed(farm, className);
     const teacher = farm.users.find(({ name }) => name === login);
     if (teacher === undefined || !teaches(teacher, className))
@@ -69,6 +69,25 @@ export class Lesson {
       if (isOpen || error instanceof FarmError) throw error;
       throw noHome(user, systemCode(error) === 'ENOENT' ? 'does not exist yet' : `is unusable: ${reasonOf(error)}`);
     }
+  }
+
+  /** Returns the teacher's folder in a pupil's home, which need not exist. Throws `FarmError` `handout.no-home`. */
+  handoutsPath(pupil: UserAccount): Components {
+    return this.inHome(pupil, (home) => folderInHome(home, handoutsNames, this.language, this.teacher.name));
+  }
+
+  /** Returns the `handoutsPath` that most pupils have, for a message about the whole class. */
+  usualHandoutsPath(): Components {
+    const paths = this.pupils.flatMap((pupil) => unlessHomeless(() => [this.handoutsPath(pupil)]) ?? []);
+    const [most] = [...Map.groupBy(paths, ([name]) => name).values()].sort((a, b) => b.length - a.length);
+    return most?.[0] ?? [handoutsNames[this.language], this.teacher.name];
+  }
+
+  /** Returns the class's folder in the teacher's home, which need not exist. */
+  collectedPath(): Components {
+    return this.inHome(this.teacher, (home) =>
+      folderInHome(home, collectedNames, this.language, this.schoolClass.group),
+    );
   }
 
   /** Returns the bytes that may still be written to the disk. */
@@ -113,6 +132,16 @@ export class Lesson {
       `${given} is not a folder in ${home}`,
       'name one such as Documents/fractions',
     );
+  }
+}
+
+/** Returns undefined if `act` finds a user's home unusable. */
+export function unlessHomeless<Result>(act: () => Result): Result | undefined {
+  try {
+    return act();
+  } catch (error) {
+    if (error instanceof FarmError && error.code === 'handout.no-home') return undefined;
+    throw error;
   }
 }
 

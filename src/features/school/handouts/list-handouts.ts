@@ -1,11 +1,11 @@
 // Lists the folders that a teacher can hand out, and those that she can collect.
 
-import { FarmError, unlessError } from '../../../base/errors.ts';
+import { unlessError } from '../../../base/errors.ts';
 import type { UserAccount } from '../../../config/users/accounts.ts';
 import { lstatAt } from '../../../vfs/disk/descriptors.ts';
 import type { Handout, Handouts } from '../page/schemas.ts';
 import { findFolders, subfolders } from './find-folders.ts';
-import { handoutsName, type Lesson } from './lesson.ts';
+import { type Lesson, unlessHomeless } from './lesson.ts';
 import { pathText } from './report.ts';
 import { below, maxEntries } from './source-folder.ts';
 
@@ -56,13 +56,7 @@ function copiesOf(lesson: Lesson, pupil: UserAccount): readonly Copy[] {
       const createdMs = Math.min(Number(stat.birthtimeMs || stat.mtimeMs), Number(stat.mtimeMs));
       return { name, uid: pupil.uid, createdMs };
     });
-  try {
-    return lesson.inHome(
-      pupil,
-      (home) => unlessError(['ENOENT', 'ENOTDIR'], () => below(home, [handoutsName, lesson.teacher.name], list)) ?? [],
-    );
-  } catch (error) {
-    if (error instanceof FarmError && error.code === 'handout.no-home') return [];
-    throw error;
-  }
+  const inHome = (home: number) =>
+    unlessError(['ENOENT', 'ENOTDIR'], () => below(home, lesson.handoutsPath(pupil), list));
+  return unlessHomeless(() => lesson.inHome(pupil, inHome)) ?? [];
 }

@@ -4,7 +4,7 @@ import { FarmError, systemCode } from '../../../base/errors.ts';
 import type { Components } from '../../../vfs/disk/search.ts';
 import type { Preview } from '../page/schemas.ts';
 import { chooseName } from './handout-name.ts';
-import { handoutsName, type Lesson } from './lesson.ts';
+import type { Lesson } from './lesson.ts';
 import { omissionTexts, pathText, pathTexts } from './report.ts';
 import { type Listing, reasonOf, SourceFolder, totalBytes } from './source-folder.ts';
 import { describeFile, type HandoutFile } from './versions.ts';
@@ -22,7 +22,7 @@ export interface HandoutPlan extends Listing {
   /** In the teacher's home. */
   readonly path: Components;
   readonly name: string;
-  /** In each pupil's home. */
+  /** In most pupils' homes. */
   readonly target: Components;
   readonly files: readonly HandoutFile[];
 }
@@ -46,7 +46,7 @@ export function planHandout({ lesson, folder, maxBytes, includesHidden }: Handou
       );
     const contents = readFiles(source, listing);
     const name = chooseName(lesson, path);
-    return { ...contents, path, name, target: [handoutsName, teacher.name, name] };
+    return { ...contents, path, name, target: [...lesson.usualHandoutsPath(), name] };
   });
 }
 

@@ -109,9 +109,9 @@ it('a folder that only looks like collected work stays', async () => {
   expect(files.map(existsSync)).toEqual([true, false]);
 });
 
-it('the collected work of a former class goes, whatever its group was called', async () => {
+it('the collected work of a former class goes, whatever its group and its folder were called', async () => {
   write('shared/home/.archive/classes/year5.70500/a');
-  const work = write('shared/home/aelm/Collected/year5/2031/delm/a');
+  const work = write('shared/home/aelm/Ramassage/year5/2031/delm/a');
   expect([(await erase('delm')).status, existsSync(work)]).toEqual([0, false]);
 });
 

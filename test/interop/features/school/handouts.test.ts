@@ -124,6 +124,25 @@ it('gives each pupil of the class an own copy, and collects each time into a new
   expect([text('bhart/Collected/class-7a/task/erik/data/größe'), names('')]).toEqual(['1\n', 'ana bhart erik nia']);
 });
 
+it("names new folders and slips in the image's language, and goes on using the folders that a home has", async () => {
+  as('nia', `mkdir -p ${handout}; echo answer >${handout}/sheet`);
+  const etc = join(directory, 'images/debian-13/current/root/etc');
+  mkdirSync(etc, { recursive: true });
+  writeFileSync(join(etc, 'locale.conf'), 'LANG=de_DE.UTF-8\n');
+  await transfer('hand-out');
+  expect([names('nia'), names('erik')]).toEqual(['Handouts', 'Ausgeteilt']);
+  as('nia', 'mkdir Ausgeteilt');
+  as('erik', 'mkdir Handouts');
+  expect(await handedOut()).toMatchObject([{ name: 'task', pupils: 2 }]);
+  const folder = 'bhart/Eingesammelt/class-7a/task';
+  expect(await transfer('collect')).toMatchObject({ status: 0, folder: `/home/${folder}` });
+  expect([text(`${folder}/nia/sheet`), text(`${folder}/erik/sheet`)]).toEqual(['answer\n', 'question\n']);
+  expect((await farm('passwd', 'nia', '--make-password')).stdout).toMatch(/Benutzername: +nia\n +Passwort: +\S/);
+
+  writeFileSync(join(etc, 'locale.conf'), 'LANG=fr_FR.UTF-8\n');
+  expect(await transfer('collect')).toMatchObject({ status: 0, folder: `/home/${folder}-2` });
+});
+
 it('handing out again adds what is missing, and replaces nothing', async () => {
   await transfer('hand-out');
   as('nia', `cd ${handout}; echo answer >sheet; rm -r data; echo mine >hint`);
