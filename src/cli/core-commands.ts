@@ -47,6 +47,11 @@ export const coreCommands: Readonly<Record<string, CommandEntry>> = {
     affectsConflicts: ['set', 'import', 'rename', 'remove'],
     load: async () => (await import('./nodes/node.ts')).nodeCommand,
   },
+  room: {
+    group: 'NODES AND USERS',
+    summary: 'list rooms, and act on one',
+    load: async () => (await import('./nodes/room.ts')).roomCommand,
+  },
   user: {
     group: 'NODES AND USERS',
     summary: 'manage users, passwords and classes',

@@ -1,4 +1,4 @@
-// Node selection arguments shared by all commands: names, ranges, tags and profiles.
+// Node selection arguments shared by all commands: names, ranges, tags, profiles and rooms.
 import type { Command } from 'commander';
 import { FarmError } from '../base/errors.ts';
 import type { Farm, Node } from '../config/farm.ts';
@@ -6,7 +6,8 @@ import { everyNode } from '../config/warnings.ts';
 import { selectNodes } from '../nodes/select-nodes.ts';
 import { collectRepeated } from './options.ts';
 
-export const nodesArgument = 'names, ranges (n[01-20,33]), patterns (n*), @tag, %profile or all; combine with , ! & ^';
+export const nodesArgument =
+  'names, ranges (n[01-20,33]), patterns (n*), @tag, %profile, +room or all; combine with , ! & ^';
 
 export interface ExcludeOption {
   readonly exclude: readonly string[];

@@ -1,4 +1,4 @@
-// The types Farm, Network, Profile and Node: a checked farm.yaml with all defaults filled in.
+// The types Farm, Network, Profile, Room and Node: a checked farm.yaml with all defaults filled in.
 
 import { type Cidr, type Ipv4, ipv4Number, type Mac, prefixMask } from '../base/addresses.ts';
 import type { CustomOption, DhcpMode } from '../protocols/dhcp/callbacks.ts';
@@ -86,6 +86,11 @@ export interface Profile extends InheritedFields {
   readonly options: readonly FarmOption[];
 }
 
+/** The place where nodes stand. Features add its printers and hours. */
+export interface Room {
+  readonly name: string;
+}
+
 /**
  * A machine's relay agent port: circuit id (option 82.1), remote id (82.2) or both. `relay` restricts the match to one
  * relay address.
@@ -123,6 +128,7 @@ export interface Node extends NodeIdentity {
   readonly network: Network;
   /** The node's profile, with per-node overrides applied. */
   readonly profile: Profile;
+  readonly room: Room;
   /** Node tags, then profile tags: the groups of `$$GROUP=name$$`, highest priority first. */
   readonly tags: readonly string[];
   /** The applicable `vars:` sections, most specific first. */
@@ -189,6 +195,8 @@ export interface Farm extends PlainFields {
   /** Networks in the order of the file. */
   readonly networks: readonly Network[];
   readonly profiles: readonly Profile[];
+  /** Those of `rooms` in farm.yaml, and then those that only nodes name. */
+  readonly rooms: readonly Room[];
   /** Nodes, sorted by id. */
   readonly nodes: readonly Node[];
   /** The values of the keys that need a restart of the server, by key. */

@@ -3,7 +3,7 @@
 import type * as z from 'zod';
 import type { ValidationIssue } from '../base/validation-errors.ts';
 import type { Recipe } from '../image/recipe.ts';
-import type { Farm, Network, Profile } from './farm.ts';
+import type { Farm, Network, Profile, Room } from './farm.ts';
 import type { UserAccount } from './users/accounts.ts';
 
 /** The values of the keys in `Shape`, and whatever else farm.yaml has in the same map. */
@@ -75,6 +75,7 @@ export interface FeatureSettings<
   UserKeys extends z.ZodRawShape = z.ZodRawShape,
   GroupKeys extends z.ZodRawShape = z.ZodRawShape,
   ProfileKeys extends z.ZodRawShape = z.ZodRawShape,
+  RoomKeys extends z.ZodRawShape = z.ZodRawShape,
 > {
   /** The schemas of the feature's top-level keys. */
   readonly keys?: Keys;
@@ -82,6 +83,8 @@ export interface FeatureSettings<
   readonly networkKeys?: NetworkKeys;
   /** The schemas of its keys in each profile. They must be optional, since a default would hide an inherited value. */
   readonly profileKeys?: ProfileKeys;
+  /** The schemas of its keys in each room. They must be optional, since a room need not be listed. */
+  readonly roomKeys?: RoomKeys;
   /** The schemas of its keys in each user, and in each group. */
   readonly userKeys?: UserKeys;
   readonly groupKeys?: GroupKeys;
@@ -100,6 +103,8 @@ export interface FeatureSettings<
     lineage: readonly Values<ProfileKeys>[],
     config: Values<Keys>,
   ): Partial<Profile>;
+  /** Returns the optional fields that it adds to a `Room`. */
+  toRoom?(values: Values<RoomKeys>, config: Values<Keys>): Partial<Room>;
   /** Returns the errors that no single key's schema can find. */
   check?(config: Config<Keys, UserKeys, GroupKeys>, farm: Farm): readonly ValidationIssue[];
   /** Returns values that templates find under `farm`. `secret` is state/key. */
@@ -125,7 +130,8 @@ export function defineSettings<
   UserKeys extends z.ZodRawShape,
   GroupKeys extends z.ZodRawShape,
   ProfileKeys extends z.ZodRawShape,
->(settings: FeatureSettings<Keys, NetworkKeys, UserKeys, GroupKeys, ProfileKeys>): FeatureSettings {
+  RoomKeys extends z.ZodRawShape,
+>(settings: FeatureSettings<Keys, NetworkKeys, UserKeys, GroupKeys, ProfileKeys, RoomKeys>): FeatureSettings {
   return settings;
 }
 

@@ -1,4 +1,5 @@
-// Reads and writes the text of room.txt, a grid of node names that mirrors the room's layout.
+// Reads and writes the text of room.txt, a grid of node names that mirrors the room's layout. A line such as `[lab]`
+// begins the grid of another room.
 
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,9 +19,12 @@ const maxWords = 100_000;
 const maxWidth = 63;
 
 export interface PlanLine {
-  /** The row's cells (node names or dots); undefined for a comment-only line. */
+  /** The row's cells (node names or dots); undefined for a comment-only line, or a heading. */
   readonly cells: string[] | undefined;
+  /** For a heading, the whole line. */
   readonly comment: string;
+  /** The name in a heading. */
+  readonly room?: string;
 }
 
 /** Returns '' if the farm has no plan. Throws `FarmError` `plan.unreadable`, `file.too-large`. */
@@ -54,6 +58,8 @@ export function planLines(text: string): PlanLine[] {
   const lines = text.replace(/^\uFEFF/, '').split(/\r\n|\r|\n/);
   if (lines.at(-1) === '') lines.pop();
   return lines.map((line) => {
+    const [, room] = /^\s*\[([a-z0-9-]+)\]\s*(?:#.*)?$/i.exec(line) ?? [];
+    if (room !== undefined) return { cells: undefined, comment: line, room };
     const at = line.includes('#') ? line.indexOf('#') : line.length;
     const cells = line.slice(0, at).match(/\S+/g) ?? [];
     return { cells: cells.length === 0 && at < line.length ? undefined : [...cells], comment: line.slice(at) };

@@ -20,7 +20,8 @@ const heading = /^nodes:[ \t]*(?:#.*)?\r?$/gm;
  * is 31.
  */
 const line = /^( +)(?!(?:true|false|null):)([a-z][a-z0-9-]*): \{ ([^{}#]*) \}[ \t]*(?: #.*)?\r?$/i;
-const field = /^(id|mac|ip|profile|uuid|client_id|image|root|loader|boot|tags): (?:"([^"\\\p{Cc}]*)"|\[(.*)\]|(\S+))$/u;
+const field =
+  /^(id|mac|ip|profile|room|uuid|client_id|image|root|loader|boot|tags): (?:"([^"\\\p{Cc}]*)"|\[(.*)\]|(\S+))$/u;
 /** Unquoted values that YAML parses as strings. */
 const plainText = /^(?!(?:true|false|null)$)(?:[a-z][a-z0-9-]*|\d+\.\d+\.\d+\.\d+|[0-9a-f]{2}(?:[:-][0-9a-f]{2}){5})$/i;
 /** A quoted list item without commas. */

@@ -11,10 +11,11 @@ const ownMac = /^(?!00:00:00:00:00:00)[0-9a-f][02468ace](?::[0-9a-f]{2}){5}$/;
 export function plainNode(name: string, fields: Readonly<Record<string, unknown>>): NodeConfig | undefined {
   if (!hostLabelPattern.test(name)) return undefined;
   for (const key of Object.keys(fields)) if (!knownKeys.has(key)) return undefined;
-  const { id, mac, ip, profile = 'default', tags = [] } = fields;
+  const { id, mac, ip, profile = 'default', room, tags = [] } = fields;
   if (typeof id !== 'number' || !Number.isInteger(id) || id < 1 || id > idMax) return undefined;
   if (typeof mac !== 'string' || !ownMac.test(mac) || typeof ip !== 'string' || typeof profile !== 'string')
     return undefined;
+  if (room !== undefined && (typeof room !== 'string' || !hostLabelPattern.test(room))) return undefined;
   const address = parseIpv4(ip);
   if (address === undefined || !areTags(tags)) return undefined;
   return {
@@ -22,12 +23,13 @@ export function plainNode(name: string, fields: Readonly<Record<string, unknown>
     mac: [mac as Mac],
     ip: address,
     profile,
+    ...(room !== undefined && { room }),
     tags: tags.length === 0 ? none : [...new Set(tags)],
     options: none,
   };
 }
 
-const knownKeys: ReadonlySet<string> = new Set(['id', 'mac', 'ip', 'profile', 'tags']);
+const knownKeys: ReadonlySet<string> = new Set(['id', 'mac', 'ip', 'profile', 'room', 'tags']);
 const none: readonly never[] = [];
 
 function areTags(value: unknown): value is readonly string[] {

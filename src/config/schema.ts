@@ -195,6 +195,17 @@ const relayPortSchema = relayPortObjectSchema.transform(({ circuit, remote, rela
 /** The highest node id. openMosix ids are 16 bits, 0 means "not a member". */
 export const idMax = 65_535;
 
+const roomMessage = 'expected the name of a room: letters, digits and inner hyphens, at most 63';
+
+/** YAML makes a number of `room: 101`. */
+const roomNameSchema = z
+  .union([z.string(), z.int()], { error: roomMessage })
+  .transform(String)
+  .refine((name) => hostLabelPattern.test(name), roomMessage);
+
+/** All keys of a room belong to features. */
+const roomSchema = z.strictObject({});
+
 export const nodeSchema = z.strictObject({
   ...bootSchema.shape,
   id: z.int().min(1).max(idMax).meta({ public: true }),
@@ -204,6 +215,7 @@ export const nodeSchema = z.strictObject({
   relay_port: relayPortSchema.optional(),
   ip: addressSchema.meta({ public: true }),
   profile: z.string().default('default').meta({ public: true }),
+  room: roomNameSchema.optional(),
   tags: tagsSchema,
   vars: varsSchema.optional(),
   options: optionsSchema,
@@ -282,6 +294,7 @@ const coreSchema = z.strictObject({
   users_from_server: serverUsersSchema.optional(),
   networks: networksSchema(networkSchema),
   profiles: profilesSchema(profileSchema),
+  rooms: named(roomSchema).default({}),
   nodes: named(nodeSchema).default({}),
 });
 
@@ -340,7 +353,7 @@ export function farmSchemas(): FarmSchemas {
 function withFeatures(features: readonly FeatureSettings[]): FarmSchemas {
   const extended = <Shape extends z.ZodRawShape>(
     core: Shape,
-    part: 'keys' | 'networkKeys' | 'profileKeys' | 'userKeys' | 'groupKeys',
+    part: 'keys' | 'networkKeys' | 'profileKeys' | 'roomKeys' | 'userKeys' | 'groupKeys',
   ) =>
     z.strictObject(
       mergeDistinct(
@@ -351,6 +364,7 @@ function withFeatures(features: readonly FeatureSettings[]): FarmSchemas {
     );
   const network = extended(networkSchema.shape, 'networkKeys');
   const profile = extended(profileSchema.shape, 'profileKeys');
+  const room = extended(roomSchema.shape, 'roomKeys');
   const user = extended(userSchema.shape, 'userKeys');
   const group = extended(groupSchema.shape, 'groupKeys');
   const farm = extended(
@@ -358,6 +372,7 @@ function withFeatures(features: readonly FeatureSettings[]): FarmSchemas {
       ...coreSchema.shape,
       networks: networksSchema(network),
       profiles: profilesSchema(profile),
+      rooms: named(room).default({}),
       users: accountsSchema(user),
       groups: accountsSchema(group),
     },
@@ -368,6 +383,7 @@ function withFeatures(features: readonly FeatureSettings[]): FarmSchemas {
     '': farm,
     'networks.*': network,
     'profiles.*': profile,
+    'rooms.*': room,
     'users.*': user,
     'groups.*': group,
   };
@@ -386,7 +402,7 @@ function withFeatures(features: readonly FeatureSettings[]): FarmSchemas {
 export function keysAt(path: readonly PropertyKey[]): readonly string[] {
   // The keys of these maps are names. The list is by depth.
   const namedMaps: readonly (readonly string[])[] = [
-    ['tags', 'users', 'groups', 'networks', 'profiles', 'nodes'],
+    ['tags', 'users', 'groups', 'networks', 'profiles', 'rooms', 'nodes'],
     [],
     ['interfaces', 'mounts', 'disks'],
   ];

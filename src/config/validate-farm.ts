@@ -19,11 +19,12 @@ import {
 } from './consistency.ts';
 import { deviceErrors, removalErrors } from './devices/device-errors.ts';
 import { configFile, ownCertificate } from './directory.ts';
-import { type Farm, type Network, type Node, type Profile, serverName, type UnknownPolicy } from './farm.ts';
+import { type Farm, type Network, type Node, type Profile, type Room, serverName, type UnknownPolicy } from './farm.ts';
 import { featureSettings } from './features.ts';
 import { profileFor, resolveProfiles, withFarmDefaults } from './inherit.ts';
 import { plainFields } from './plain-keys.ts';
 import { networkFinder } from './registry.ts';
+import { defaultRoom } from './rooms.ts';
 import {
   type FarmConfig,
   farmSchemas,
@@ -81,7 +82,9 @@ export function validateFarm(
   errors.push(...overlapErrors(networks), ...farmPolicyErrors(data, networks));
   if (data.tls?.port === data.http_port)
     errors.push({ path: ['tls', 'port'], message: `port ${data.http_port} is already used as \`http_port\`` });
-  const nodes = nodesOf(data, plain, networks, profiles, errors);
+  const rooms = new Map(Object.keys(data.rooms).map((name) => [name, roomOf(name, data)]));
+  const findRoom = (name = defaultRoom): Room => rooms.getOrInsertComputed(name, () => roomOf(name, data));
+  const nodes = nodesOf(data, plain, networks, profiles, findRoom, errors);
   errors.push(...deviceErrors(data, networks, nodes), ...removalErrors(data, profiles));
   const { tls, upload } = data;
   const pemPath = (given: string | undefined): string =>
@@ -112,6 +115,7 @@ export function validateFarm(
     vars: data.vars ?? {},
     networks,
     profiles,
+    rooms: [...rooms.values()],
     nodes,
     startupSettings: startupSettings(data),
     shortMacs: shortMacWarnings(writtenMacs(value)),
@@ -133,6 +137,7 @@ const mainMaps = [
   ['at the top level', []],
   ['in a network', ['networks', '*']],
   ['in a profile', ['profiles', '*']],
+  ['in a room', ['rooms', '*']],
   ['in a node', ['nodes', '*']],
 ] as const;
 
@@ -189,6 +194,11 @@ function networkOf(
   return network;
 }
 
+function roomOf(name: string, farm: FarmConfig): Room {
+  const text = Object.hasOwn(farm.rooms, name) ? farm.rooms[name] : undefined;
+  return Object.assign({ name }, ...featureSettings().map((feature) => feature.toRoom?.(text ?? {}, farm)));
+}
+
 function policyOf(scope: string, text: UnknownPolicyConfig, profiles: readonly Profile[]): UnknownPolicy {
   if (text.policy !== 'register') return { kind: text.policy };
   const profile = profiles.find(({ name }) => name === (text.profile ?? 'default'));
@@ -208,6 +218,7 @@ function nodesOf(
   plain: ReadonlyMap<string, NodeConfig>,
   networks: readonly Network[],
   profiles: readonly Profile[],
+  findRoom: (name: string | undefined) => Room,
   errors: ValidationIssue[],
 ): readonly Node[] {
   const findNetwork = networkFinder(networks);
@@ -237,6 +248,7 @@ function nodesOf(
       ...(placeholder !== undefined && { staleAddress: written.ip }),
       network,
       profile: profileFor(name, text, profile, farm.profiles),
+      room: findRoom(text.room),
       tags,
       vars,
       options,

@@ -7,6 +7,7 @@ import { staleAddressWarnings } from './addresses/stale-addresses.ts';
 import { assumptionWarnings } from './assumptions.ts';
 import { diskNameWarnings } from './devices/disk-names.ts';
 import type { ConfigWarning, Farm, Node } from './farm.ts';
+import { emptyRoomWarnings } from './rooms.ts';
 
 /** The selector for all nodes. */
 export const everyNode = 'all';
@@ -28,6 +29,7 @@ export function configWarnings(farm: Farm): readonly ConfigWarning[] {
     ...addressWarnings(farm),
     ...staleAddressWarnings(farm),
     ...diskNameWarnings(farm),
+    ...emptyRoomWarnings(farm),
     ...assumptionWarnings(farm),
   ];
 }

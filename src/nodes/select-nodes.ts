@@ -1,9 +1,10 @@
-// Resolves node sets (n[01-20,33], @tag, %profile, n*), modelled on ClusterShell's nodeset(1).
+// Resolves node sets (n[01-20,33], @tag, %profile, +room, n*), modelled on ClusterShell's nodeset(1).
 
 import { FarmError } from '../base/errors.ts';
 import { didYouMean } from '../base/validation-errors.ts';
 import type { Farm, Node } from '../config/farm.ts';
 import { expandNames, foldNames } from '../config/host-range.ts';
+import { nodesIn, roomNamed } from '../config/rooms.ts';
 import { everyNode } from '../config/warnings.ts';
 import { globMatches } from '../vfs/tags/glob.ts';
 
@@ -18,11 +19,11 @@ interface Term {
 export type NodeSetFarm = Pick<Farm, 'nodes' | 'profiles'>;
 
 const hint =
-  'write names (n1), ranges (n[01-20,33]), patterns (n*), @tag, %profile or all; join them by , (and) ! (without) & (in both) ^ (in one)';
+  'write names (n1), ranges (n[01-20,33]), patterns (n*), @tag, %profile, +room or all; join them by , (and) ! (without) & (in both) ^ (in one)';
 
 /**
  * Returns `sets` minus `without`, in farm.yaml order. Throws `nodes.syntax`, or `nodes.missing` for an unknown name,
- * tag or profile, so that typos cannot skip nodes.
+ * tag, profile or room, so that typos cannot skip nodes.
  */
 export function selectNodes(
   farm: NodeSetFarm,
@@ -107,6 +108,7 @@ function nodesOfTerm(farm: NodeSetFarm, term: string): readonly Node[] {
       throw missing(`there is no profile ${wanted}${didYouMean(wanted, names)}`, `profiles: ${names.join(', ')}`);
     return nodes.filter(({ profile }) => profile.name === wanted || profile.ancestors.includes(wanted));
   }
+  if (term.startsWith('+')) return nodesIn(farm, roomNamed(farm, term.slice(1)).name);
   if (/[*?]/.test(term)) {
     const found = nodes.filter(({ name }) => globMatches(term.toLowerCase(), name.toLowerCase()));
     if (found.length === 0) throw missing(`no node's name matches ${term}`, 'farm node list shows the nodes');

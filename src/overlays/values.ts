@@ -128,6 +128,7 @@ function nodesValues(farm: Farm, key: Buffer, hostKey: (node: string) => HostKey
       otherMacs: node.otherMacs ?? noMacs,
       network: network(node.network),
       profile: node.profile.name,
+      room: node.room.name,
       image: node.profile.image,
       consoleLogin: node.profile.consoleLogin,
       alwaysOn: node.profile.alwaysOn,

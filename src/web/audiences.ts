@@ -47,7 +47,8 @@ export class Audiences {
     live.onPublish(({ farm }) => {
       fill = roomFiller(farm, clock.now(), parts);
     });
-    const roomOf = (shown: FarmStatus): RoomMaps => statusRoom(shown, activities(shown), clock.now());
+    const roomOf = (shown: FarmStatus): RoomMaps =>
+      statusRoom(shown, activities(shown), (name) => live.published.byName.get(name)?.room.name, clock.now());
     this.everybody = this.audience(() => roomOf(status()));
     this.admins = this.audience(() => {
       const plan = planFile.read();

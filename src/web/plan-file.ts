@@ -9,7 +9,7 @@ import { planName, readPlanText, withNewNames } from '../config/floor-plan.ts';
 import { runInWorker } from '../host/workers/run-in-worker.ts';
 import { followRenames, identitiesOf } from '../nodes/machines/renames.ts';
 import type { FollowedFarm, Published } from '../overlays/live.ts';
-import { type Plan, readPlan, withPlaces } from './plan.ts';
+import { type Plan, type RoomOf, readPlan, withPlaces } from './plan.ts';
 import type { Place } from './schemas.ts';
 
 export class PlanFile {
@@ -17,6 +17,7 @@ export class PlanFile {
   private readonly path: string;
   private readonly writes = new SerialQueue();
   private readonly isNode = (name: string): boolean => this.live.published.byName.has(name);
+  private readonly roomOf: RoomOf = (name) => this.live.published.byName.get(name)?.room.name;
   private last: { readonly stamp: string; readonly published: Published; readonly plan: Plan } | undefined;
 
   constructor(live: FollowedFarm) {
@@ -31,7 +32,7 @@ export class PlanFile {
       const stat = statSync(this.path, { throwIfNoEntry: false });
       const stamp = `${stat?.ino} ${stat?.size} ${stat?.ctimeMs}`;
       if (this.last?.stamp !== stamp || this.last.published !== published)
-        this.last = { stamp, published, plan: readPlan(readPlanText(directory), this.isNode) };
+        this.last = { stamp, published, plan: readPlan(readPlanText(directory), this.roomOf) };
       return this.last.plan;
     } catch (error) {
       const remedy = (error instanceof FarmError ? error.hint : undefined) ?? `correct ${this.path}, or remove it`;
@@ -42,7 +43,7 @@ export class PlanFile {
 
   /** Throws `FarmError` `plan.taken`, `plan.unreadable` and `config.locked`. */
   place(moves: ReadonlyMap<string, Place>): Promise<void> {
-    return this.edit((text) => withPlaces(text, moves, this.isNode));
+    return this.edit((text) => withPlaces(text, moves, this.roomOf));
   }
 
   /**
@@ -53,7 +54,7 @@ export class PlanFile {
     if (before.every(({ name }) => this.isNode(name)) || this.read().strayPlaces.size === 0) return;
     const newName = followRenames(identitiesOf(before), identitiesOf(this.live.published.farm.nodes));
     await this.edit((text) => {
-      const { places, strayPlaces } = readPlan(text, this.isNode);
+      const { places, strayPlaces } = readPlan(text, this.roomOf);
       const renames = [...strayPlaces.keys()].map((name) => [name, newName(name) ?? name] as const);
       return withNewNames(text, new Map(renames.filter(([, name]) => this.isNode(name) && !places.has(name))));
     });

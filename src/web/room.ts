@@ -4,6 +4,7 @@ import { flagNames } from '../cluster/entry.ts';
 import type { AgentReport } from '../cluster/messages/server/report.ts';
 import { configFile } from '../config/directory.ts';
 import type { Farm, Node } from '../config/farm.ts';
+import { defaultRoom } from '../config/rooms.ts';
 import type { UserAccount } from '../config/users/accounts.ts';
 import { conflictFindings } from '../conflicts/findings.ts';
 import { noConflicts } from '../conflicts/summary.ts';
@@ -16,15 +17,15 @@ import type { NodeStatus } from '../nodes/machines/status-response.ts';
 import { describeUses, usesOf } from '../nodes/machines/use.ts';
 import { missingSettings } from '../power/controller.ts';
 import type { PageParts } from './page-parts.ts';
-import type { Plan } from './plan.ts';
+import type { Plan, RoomOf } from './plan.ts';
 import type { Account, Job, Machine, Problem, Room, RoomMaps, Use } from './schemas.ts';
 
 /** Returns the parts of the room that follow from the status, and so are as public as that is. */
-export function statusRoom(status: FarmStatus, activities: readonly Activity[], now: number): RoomMaps {
+export function statusRoom(status: FarmStatus, activities: readonly Activity[], roomOf: RoomOf, now: number): RoomMaps {
   const activityMap = (ended: boolean) =>
     new Map(activities.flatMap(({ message, isOver, ...rest }) => (isOver === ended ? [[message, rest]] : [])));
   return {
-    machines: new Map(status.nodes.map((node) => [node.name, machineOf(node, now)])),
+    machines: new Map(status.nodes.map((node) => [node.name, machineOf(node, roomOf(node.name), now)])),
     strangers: new Map(status.unknown.map(({ mac, detail, lastSeen }) => [mac, { detail, lastSeen }])),
     troubles: new Map(byMessage(findProblems(status, now))),
     activities: activityMap(false),
@@ -159,7 +160,7 @@ function byMessage(troubles: readonly Problem[]): readonly (readonly [string, Pr
   return troubles.map((problem) => [problem.says, problem]);
 }
 
-function machineOf(node: NodeStatus, now: number): Machine {
+function machineOf(node: NodeStatus, room: string | undefined, now: number): Machine {
   const { id, address, mac, stage, detail, since, waiting, reached, agent, nextBoot } = node;
   const facts = isReporting(node) ? node.cluster?.facts : undefined;
   const flags: string[] = flagNames.filter((name) => facts?.flags[name] === true);
@@ -170,6 +171,7 @@ function machineOf(node: NodeStatus, now: number): Machine {
     id,
     address,
     mac,
+    room: room ?? defaultRoom,
     stage,
     detail,
     since,

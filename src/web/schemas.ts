@@ -1,5 +1,6 @@
 // API response schemas: the source of the browser's types and of /api/v1/openapi.json.
 import * as z from 'zod';
+import { languages } from '../base/language.ts';
 import { bootStages } from '../nodes/machines/observed.ts';
 
 /** Floor plan size limits. */
@@ -12,6 +13,7 @@ const machineSchema = z.object({
   id: z.int(),
   address: z.string(),
   mac: z.string().optional(),
+  room: z.string(),
   stage: z.enum(['off', 'silent', ...bootStages]),
   detail: z.string().optional(),
   since: time.optional(),
@@ -71,6 +73,8 @@ export const problemSchema = z.object({
 
 export const placeSchema = z.object({ column: z.int().min(0).lt(maxColumns), row: z.int().min(0).lt(maxRows) });
 
+const strayPlaceSchema = placeSchema.extend({ room: z.string() });
+
 const accountSchema = z.object({ login: z.string(), fullName: z.string().optional(), class: z.string().optional() });
 
 const useSchema = z.object({
@@ -108,8 +112,8 @@ export const roomSchema = z.object({
   troubles: z.record(z.string(), problemSchema).describe('by message'),
   activities: z.record(z.string(), activitySchema).describe('long work of the server, such as a roll-out, by message'),
   results: z.record(z.string(), activitySchema).describe('the latest such work that has ended, by message'),
-  places: z.record(z.string(), placeSchema).describe('by machine name; empty without a login'),
-  strayPlaces: z.record(z.string(), placeSchema).describe('the places of names in room.txt that are no nodes'),
+  places: z.record(z.string(), placeSchema).describe('in its room, by machine name; empty without a login'),
+  strayPlaces: z.record(z.string(), strayPlaceSchema).describe('the places of names in room.txt that are no nodes'),
   uses: z.record(z.string(), useSchema).describe('by machine name; empty without a login'),
   jobs: z.record(z.string(), jobSchema).describe('by id; empty without a login'),
   files: z
@@ -125,6 +129,8 @@ export const sessionSchema = z.object({
   takesPasswords: z.boolean(),
   mustSignIn: z.literal(true).optional().describe("present without a login, for a client outside the farm's networks"),
   httpsPort: z.int().optional(),
+  machine: z.string().optional().describe('the node from which the request comes'),
+  language: z.enum(languages).describe("that of the nodes' image"),
 });
 
 export const labSchema = z.record(z.string(), z.object({ isRunning: z.boolean() })).describe('by machine name');
@@ -164,6 +170,7 @@ export type Activity = z.infer<typeof activitySchema>;
 export type CommandAnswer = z.infer<typeof commandSchema>;
 export type PowerResults = z.infer<typeof powerResultsSchema>;
 export type Place = z.infer<typeof placeSchema>;
+export type StrayPlace = z.infer<typeof strayPlaceSchema>;
 export type Session = z.infer<typeof sessionSchema>;
 export type History = z.infer<typeof historySchema>;
 

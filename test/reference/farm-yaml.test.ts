@@ -46,6 +46,7 @@ const places: Readonly<Record<string, readonly [heading: string, row?: string]>>
   'profiles.*.power.wol': ['power'],
   'profiles.*.power.ipmi': ['power'],
   'profiles.*.power.redfish': ['power'],
+  'rooms.*': ['rooms.NAME'],
   'nodes.*': ['nodes.NAME'],
   'nodes.*.quota': ['profiles.NAME', 'quota'],
   'nodes.*.openmosix': ['openmosix'],
@@ -98,6 +99,7 @@ describe('docs/reference/farm.yaml.md', () => {
     'mounts',
     'disks',
     'access',
+    'rooms.NAME',
     'nodes.NAME',
   ])('has no key in %s that the schema lacks', (heading) => {
     const known = Object.entries(places).flatMap(([path, [place, row]]) =>

@@ -55,6 +55,7 @@ function node(id: number, identity: Partial<Node>): Node {
     address: ipv4(`10.11.0.${id + 9}`),
     network,
     profile,
+    room: { name: 'default' },
     tags: [],
     vars: [],
     options: [],

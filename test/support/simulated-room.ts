@@ -18,6 +18,8 @@ export interface RoomOptions {
   readonly jobsEach: number;
   /** Extra lines for farm.yaml. */
   readonly settings?: string;
+  /** Returns the room of the node with this id. */
+  readonly roomOf?: (id: number) => string;
 }
 
 export interface SimulatedRoom {
@@ -35,7 +37,7 @@ export interface SimulatedRoom {
   end(): Promise<void>;
 }
 
-export async function simulateRoom({ nodes, jobsEach, settings = '' }: RoomOptions): Promise<SimulatedRoom> {
+export async function simulateRoom({ nodes, jobsEach, settings = '', roomOf }: RoomOptions): Promise<SimulatedRoom> {
   const directory = mkdtempSync(join(tmpdir(), 'farm-room-'));
   const space = `room${process.pid}`;
   const wire = `wire${process.pid}`;
@@ -44,7 +46,7 @@ export async function simulateRoom({ nodes, jobsEach, settings = '' }: RoomOptio
   const nodeLines = Array.from({ length: nodes }, (_, index) => {
     const mac = `52:54:00:25:${hex(index >> 8)}:${hex(index & 255)}`;
     const address = ipv4FromNumber(ipv4Number(ipv4('10.11.0.10')) + index);
-    return `  n${index + 1}: { id: ${index + 1}, mac: "${mac}", ip: ${address} }\n`;
+    return `  n${index + 1}: { id: ${index + 1}, mac: "${mac}", ip: ${address}${roomOf ? `, room: ${roomOf(index + 1)}` : ''} }\n`;
   });
   const config = join(directory, 'farm.yaml');
   const text = readFileSync(config, 'utf8').replace('nodes: {}\n', `nodes:\n${nodeLines.join('')}`);

@@ -33,6 +33,7 @@ test('a phone wraps a wide plan in reading order, but not while it is edited', (
 const machine = (stage: Machine['stage'], more: Partial<Machine> = {}): Machine => ({
   id: 1,
   address: '10.0.0.1',
+  room: 'default',
   mac: '52:54:00:00:00:7a',
   stage,
   isAway: false,

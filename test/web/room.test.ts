@@ -28,7 +28,7 @@ function node(id: number, stage: NodeStatus['stage'], utilization = 0.5): NodeSt
 
 const statusOf = (...nodes: readonly NodeStatus[]): FarmStatus => ({ farm: 'lab', serving: true, nodes, unknown: [] });
 
-const publicRoom = (status: FarmStatus, now: number) => statusRoom(status, [], now);
+const publicRoom = (status: FarmStatus, now: number) => statusRoom(status, [], () => 'default', now);
 
 test('nodes with the same problem share one alert; nodes that are off, booting or on local disk have none', () => {
   const nodes = [

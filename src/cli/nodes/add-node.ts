@@ -25,6 +25,7 @@ interface AddNodeOptions {
   readonly clientId?: Buffer;
   readonly network?: string;
   readonly profile?: string;
+  readonly room?: string;
   readonly tag: readonly string[];
   readonly discover?: number;
   readonly dryRun?: boolean;
@@ -48,6 +49,7 @@ export function addNodeCommand(): Command {
     )
     .option('--network <network>', 'network to allocate the address from (default: the first with a free address)')
     .option('--profile <profile>', 'profile to assign (default: default)')
+    .option('--room <room>', 'room in which it stands')
     .option('--tag <tag>', 'add a tag (repeatable)', collectRepeated, [])
     .option(...dryRunOption)
     .option(
@@ -83,7 +85,7 @@ async function discover(
     throw new FarmError(
       'usage',
       '--discover finds the machines itself, and names them',
-      'combine it only with --profile, --network and --tag',
+      'combine it only with --profile, --room, --network and --tag',
     );
   }
   const since = Date.now();
@@ -137,7 +139,7 @@ function hasSingleNodeOptions({ name, ip, id, uuid, clientId }: AddNodeOptions):
 }
 
 function newNodes(macs: readonly string[], options: AddNodeOptions): readonly NewNode[] {
-  const { name, ip, id, uuid, clientId, network, profile, tag } = options;
+  const { name, ip, id, uuid, clientId, network, profile, room, tag } = options;
   if (macs.length > 1 && hasSingleNodeOptions(options)) {
     throw new FarmError(
       'usage',
@@ -159,6 +161,7 @@ function newNodes(macs: readonly string[], options: AddNodeOptions): readonly Ne
     network,
     profile,
     tags: tag,
+    ...(room === undefined ? {} : { extra: { room } }),
     ...(uuid === undefined ? {} : { uuid }),
     ...(clientId === undefined ? {} : { clientId }),
   };

@@ -8,6 +8,7 @@ import { identityText, macsOf, type Node } from '../../config/farm.ts';
 import { foldNames } from '../../config/host-range.ts';
 import { clientIdText } from '../../config/identifiers.ts';
 import { shownValues } from '../../config/inherited-keys.ts';
+import { defaultRoom } from '../../config/rooms.ts';
 import { mergeVars } from '../../config/vars.ts';
 import { chosenNodes, chosenOrAllNodes, type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
 import { farmDirectory } from '../options.ts';
@@ -39,7 +40,7 @@ function listRow(node: Node): readonly string[] {
   return [node.name, String(node.id), node.address, identityText(node), node.profile.name, node.tags.join(' ')];
 }
 
-function summary({ name, id, mac, otherMacs, uuid, clientId, address, network, profile, tags }: Node): object {
+function summary({ name, id, mac, otherMacs, uuid, clientId, address, network, profile, room, tags }: Node): object {
   return {
     name,
     id,
@@ -50,6 +51,7 @@ function summary({ name, id, mac, otherMacs, uuid, clientId, address, network, p
     address,
     network: network.name,
     profile: profile.name,
+    room: room.name,
     tags,
   };
 }
@@ -92,6 +94,7 @@ function valuesOf(node: Node): readonly Value[] {
     ...ownValue('ip', node.address),
     { key: 'network', value: network.name, from: `ip ${node.address}` },
     { key: 'profile', value: [profile.name, ...profile.ancestors].join(' <- '), from: own },
+    ...ownValue('room', node.room.name === defaultRoom ? undefined : node.room.name),
     ...tags.map((tag) => ({
       key: 'tag',
       value: tag,

@@ -218,7 +218,7 @@ function placesOf(text: string): ReadonlyMap<string, EntrySpan> {
 }
 
 /** Keys whose values are always strings or string lists, even 007 or 1e3. */
-const textKeys: ReadonlySet<string> = new Set(['image', 'profile', 'tags', 'kernel_args', 'relay_port']);
+const textKeys: ReadonlySet<string> = new Set(['image', 'profile', 'room', 'tags', 'kernel_args', 'relay_port']);
 
 /** Keys whose values mix strings and numbers, such as a password and a port. */
 const wordKeys: ReadonlySet<string> = new Set(['options', 'power', 'vars']);

@@ -5,6 +5,7 @@ import { unlessError } from '../../base/errors.ts';
 import type { Farm } from '../../config/farm.ts';
 import type { StatusProblem } from '../../nodes/machines/status.ts';
 import type { Calendar, CalendarRequest } from './calendar.ts';
+import { hoursOf } from './node-hours.ts';
 import { listHolidays } from './outlook.ts';
 import { wallTime } from './schedule.ts';
 
@@ -24,7 +25,7 @@ export class CalendarFiles {
   /** A file that becomes unreadable, as during a download, keeps its holidays and gets an `error`. */
   async at({ directory, nodes, hoursTimeZone }: CalendarFarm, instant: number): Promise<Calendars> {
     const known = new Map<string, Calendar & { readonly stamp: string }>();
-    for (const name of new Set(nodes.flatMap(({ profile }) => profile.hours?.calendars ?? []))) {
+    for (const name of new Set(nodes.flatMap((node) => hoursOf(node)?.hours.calendars ?? []))) {
       const path = resolve(directory, name);
       const timeZone = hoursTimeZone ?? Temporal.Now.timeZoneId();
       // Yesterday's holiday still closes a range that passes midnight.

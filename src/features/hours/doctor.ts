@@ -10,30 +10,42 @@ import { hasHours, roomHours, roomTimes } from './room-times.ts';
 import { daysOf, type Hours, maxUsualHolidayDays } from './schedule.ts';
 import { SystemZones } from './time-zone.ts';
 
+const owners = [
+  ['profiles', 'profile'],
+  ['rooms', 'room'],
+] as const;
+
 /** Shows the running server's own times, since only those wake a PC. */
 export const doctor: DoctorCheck = async ({ farm, status: { problems = [], hours } }) => {
   if (!hasHours(farm)) return [];
   const now = Date.now();
   const files = new CalendarFiles(async (request) => (await import('./calendar.ts')).readCalendar(request));
   const calendars = await files.at(farm, now);
-  const rooms = roomHours(farm, calendars);
-  const { day, time, zone, profiles } =
-    hours ?? roomTimes(rooms, await new SystemZones().at(farm.hoursTimeZone, now), now);
-  const states = profiles.map(({ name, opening }) => `${name} is ${opening === undefined ? 'closed' : 'open'}`);
-  const message = `it is ${day} ${time} in ${zone}: profile ${states.join(', ')}`;
+  const written = roomHours(farm, calendars);
+  const times = hours ?? roomTimes(written, await new SystemZones().at(farm.hoursTimeZone, now), now);
+  const { day, time, zone } = times;
+  const states = owners.flatMap(([key, word]) => {
+    const texts = times[key].map(({ name, opening }) => `${name} is ${opening === undefined ? 'closed' : 'open'}`);
+    return texts.length === 0 ? [] : `${word} ${texts.join(', ')}`;
+  });
   return [
-    { check: hoursCheck, state: 'ok', message },
-    ...[...rooms].flatMap(([name, room]) => outlookFindings(name, room, Temporal.PlainDateTime.from(time))),
+    { check: hoursCheck, state: 'ok', message: `it is ${day} ${time} in ${zone}: ${states.join('; ')}` },
+    ...owners.flatMap(([key, word]) =>
+      [...written[key]].flatMap(([name, own]) =>
+        outlookFindings(`${word} ${name}`, own, Temporal.PlainDateTime.from(time)),
+      ),
+    ),
     ...calendarProblems(calendars).map(problemFinding),
     ...problems.filter(({ check }) => check === hoursCheck).map(problemFinding),
   ];
 };
 
-export function outlookFindings(profile: string, hours: Hours, now: Temporal.PlainDateTime): readonly Finding[] {
+/** `owner` is such as `room lab`. */
+export function outlookFindings(owner: string, hours: Hours, now: Temporal.PlainDateTime): readonly Finding[] {
   const openings = nextOpenings(hours, now);
   const holidays = comingHolidays(hours.holidays, now.toPlainDate());
   const long = holidays.filter((holiday) => daysOf(holiday) > maxUsualHolidayDays);
-  const ok = (text: string): Finding => ({ check: hoursCheck, state: 'ok', message: `profile ${profile} ${text}` });
+  const ok = (text: string): Finding => ({ check: hoursCheck, state: 'ok', message: `${owner} ${text}` });
   const warn = (text: string): Finding => ({
     ...ok(text),
     state: 'warn',

@@ -1,7 +1,8 @@
-// The keys `hours`, `holidays` and `off_after` of a profile, and `holidays` and `hours_time_zone` of the whole farm.
+// The keys `hours`, `holidays` and `off_after` of a profile or a room, and `holidays` and `hours_time_zone` of the whole farm.
 import * as z from 'zod';
 import { defineSettings } from '../../config/feature-settings.ts';
 import { parseDuration } from '../../config/quantities.ts';
+import type { FarmConfig } from '../../config/schema.ts';
 import type { Hours } from './schedule.ts';
 import { Unreadable } from './written.ts';
 import { expectedHolidays, parseHolidays, type WrittenHolidays } from './written-holidays.ts';
@@ -14,9 +15,15 @@ declare module '../../config/farm.ts' {
     readonly hoursTimeZone?: string | undefined;
   }
   interface Profile {
-    readonly hours?: Hours & WrittenHolidays & { readonly offAfterMs: number };
+    readonly hours?: WrittenHours;
+  }
+  interface Room {
+    /** They replace those of the nodes' profiles, also if they have no ranges. */
+    readonly hours?: WrittenHours;
   }
 }
+
+export type WrittenHours = Hours & WrittenHolidays & { readonly offAfterMs: number };
 
 const defaultOffAfterSeconds = 15 * 60;
 
@@ -66,20 +73,33 @@ const offAfterSchema = z
   .transform((text) => (/\d$/.test(text) ? 0 : (parseDuration(text) ?? 0)))
   .refine((seconds) => seconds > 0, expectedDuration);
 
+const hoursKeys = {
+  hours: hoursSchema.optional(),
+  holidays: holidaysSchema.optional(),
+  off_after: offAfterSchema.optional(),
+};
+
 export const settings = defineSettings({
   keys: {
     hours_time_zone: z.string().transform(readWith(parseZone)).optional(),
     holidays: holidaysSchema.optional(),
   },
-  profileKeys: {
-    hours: hoursSchema.optional(),
-    holidays: holidaysSchema.optional(),
-    off_after: offAfterSchema.optional(),
-  },
+  profileKeys: hoursKeys,
+  roomKeys: hoursKeys,
   toFarm: ({ hours_time_zone: hoursTimeZone }) => (hoursTimeZone === undefined ? {} : { hoursTimeZone }),
   toProfile({ hours: ranges = [], off_after: seconds = defaultOffAfterSeconds }, lineage, config) {
     if (ranges.length === 0) return {};
     const holidays = allHolidays([...lineage, config].map((layer) => layer.holidays));
     return { hours: { ranges, ...holidays, offAfterMs: seconds * 1000 } };
   },
+  toRoom: ({ hours: ranges, holidays, off_after: seconds = defaultOffAfterSeconds }, config) =>
+    ranges === undefined
+      ? {}
+      : { hours: { ranges, ...allHolidays([holidays, config.holidays]), offAfterMs: seconds * 1000 } },
+  check: (config) =>
+    Object.entries(config['rooms'] as FarmConfig['rooms']).flatMap(([name, room]) =>
+      Object.keys('hours' in room ? {} : room)
+        .filter((key) => key in hoursKeys)
+        .map((key) => ({ path: ['rooms', name, key], message: 'this key needs `hours` in the same room' })),
+    ),
 });

@@ -10,6 +10,7 @@ import type { NodeStatus } from '../../nodes/machines/status-response.ts';
 import type { ServerContext } from '../../server/feature-server.ts';
 import type { Calendars } from './calendar-files.ts';
 import type { HoursEffects } from './effects.ts';
+import { hoursOf } from './node-hours.ts';
 import type { Trouble } from './problems.ts';
 import { hasHours, type RoomTimes, roomHours, roomTimes } from './room-times.ts';
 import {
@@ -105,21 +106,26 @@ export class Timekeeper {
     await this.save();
   }
 
-  private subjects(nodes: readonly Node[], { time, profiles }: RoomTimes): readonly Subject[] {
+  private subjects(nodes: readonly Node[], times: RoomTimes): readonly Subject[] {
     const { clock, status, bootAction } = this.context;
     const statuses = new Map<string, NodeStatus>(status().nodes.map((node) => [node.name, node]));
-    const rooms = new Map(profiles.map(({ name, ...room }) => [name, room]));
+    const { time } = times;
     const instant = clock.now();
     const now = steadyOf(clock).now();
     return nodes.flatMap((node) => {
-      const { name, hours, alwaysOn } = node.profile;
-      const room = rooms.get(name);
+      const own = hoursOf(node);
+      const room = own && times[own.owner].find(({ name }) => name === own.name);
       const seen = statuses.get(node.name);
-      if (hours === undefined || room === undefined || seen === undefined) return [];
+      if (own === undefined || room === undefined || seen === undefined) return [];
       const silentMs = instant - (seen.lastSeen ?? Number.NEGATIVE_INFINITY);
       const bootsFarm = bootAction(node) === 'default';
-      const { offAfterMs } = hours;
-      return { node, situation: { ...room, now, time, status: seen, silentMs, bootsFarm, alwaysOn, offAfterMs } };
+      const { offAfterMs } = own.hours;
+      const { alwaysOn } = node.profile;
+      const { opening, opensSoon } = room;
+      return {
+        node,
+        situation: { opening, opensSoon, now, time, status: seen, silentMs, bootsFarm, alwaysOn, offAfterMs },
+      };
     });
   }
 

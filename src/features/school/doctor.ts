@@ -13,6 +13,7 @@ import { checkHistory } from '../../users/history-findings.ts';
 import { strangersTo } from './history/folder-rules.ts';
 import { ImportLog } from './history/import-log.ts';
 import { pupilUids, readFolders } from './history/rosters.ts';
+import { allPrinters } from './printers.ts';
 import { veyonTeachers } from './veyon.ts';
 
 const needs = [
@@ -26,7 +27,7 @@ export function doctor({ farm }: Pick<DoctorContext, 'farm'>): readonly Finding[
     .map((image) => join(imagesDirectory(farm.directory), image, 'current', 'root'))
     .filter((root) => existsSync(root));
   const findings = needs
-    .filter(({ check }) => Boolean(farm[check]))
+    .filter(({ check }) => (check === 'printer' ? allPrinters(farm).length > 0 : farm.veyon))
     .filter(({ program }) => roots.length > 0 && !roots.some((root) => existsSync(join(root, program))))
     .map(
       ({ check, program, packages }): Finding => ({

@@ -3,6 +3,7 @@ import type { FeatureServer } from '../../server/feature-server.ts';
 import { FolderWatch } from './folder-watch.ts';
 import { chargePath, parseCharges } from './handouts/quota-charges.ts';
 import { classOperations } from './page/operations.ts';
+import { roomPowerOperation } from './page/room-power.ts';
 import { teacherRole } from './page/teacher-role.ts';
 import { classOf } from './teaching.ts';
 
@@ -18,5 +19,9 @@ export const server: FeatureServer = {
       },
     };
   },
-  page: { operations: classOperations, role: teacherRole, describeAccount: (user) => ({ class: classOf(user) }) },
+  page: {
+    operations: [...classOperations, roomPowerOperation],
+    role: teacherRole,
+    describeAccount: (user) => ({ class: classOf(user) }),
+  },
 };

@@ -11,16 +11,21 @@ import {
   type SchoolClass,
   type SchoolRecord,
 } from './classes.ts';
+import { allPrinters, type Printer, printerSchema, printersOf } from './printers.ts';
 import { veyonErrors } from './veyon.ts';
 import { veyonValues } from './veyon-values.ts';
 
 declare module '../../config/farm.ts' {
   interface Farm {
     readonly classes: readonly SchoolClass[];
-    /** The IPP address to which nodes print. */
-    readonly printer: string | undefined;
+    /** The printers of the rooms that have none of their own. */
+    readonly printers: readonly Printer[];
     /** True if teachers see and lock the nodes' screens. */
     readonly veyon: boolean;
+  }
+  interface Room {
+    /** Read this with `printersOf`. */
+    readonly printers?: readonly Printer[];
   }
 }
 
@@ -31,14 +36,6 @@ declare module '../../config/users/accounts.ts' {
     readonly asWritten?: { readonly groups: readonly string[]; readonly locked: true | undefined };
   }
 }
-
-const printerMessage =
-  'expected a printer such as ipp://10.11.0.5/ipp/print, or a CUPS queue such as ipp://10.11.0.1/printers/laser';
-
-/** The address is embedded in a systemd unit and a shell command, so it has no character that is special to them. */
-const printerSchema = z
-  .string({ error: printerMessage })
-  .regex(/^ipps?:\/\/[a-z0-9][a-z0-9.-]*(:\d{1,5})?\/[\w./+-]*$/i, printerMessage);
 
 const userKeys = {
   school_id: labelSchema.optional(),
@@ -52,22 +49,28 @@ const userKeys = {
 
 export const settings = defineSettings({
   keys: { printer: printerSchema.optional(), veyon: z.boolean().default(false).meta({ public: true }) },
+  roomKeys: { printer: printerSchema.optional() },
   userKeys,
   groupKeys: { class: labelSchema.optional() },
-  toFarm({ printer, veyon, users, groups }, farm) {
+  toFarm({ printer: printers = [], veyon, users, groups }, farm) {
     const classes = Object.entries(groups).flatMap(([group, { gid, class: name }]) =>
       name === undefined ? [] : [{ name, group, gid }],
     );
     const byKey = classesByKey(classes);
-    return { printer, veyon, classes, users: farm.users.map((user) => withSchool(user, users[user.name], byKey)) };
+    return { printers, veyon, classes, users: farm.users.map((user) => withSchool(user, users[user.name], byKey)) };
   },
+  toRoom: ({ printer }) => (printer === undefined ? {} : { printers: printer }),
   check: (_, farm) => [...veyonErrors(farm.veyon, farm.profiles), ...classErrors(farm)],
-  namedAddresses: ({ printer }) =>
-    printer === undefined ? [] : [{ host: printer.split(/[/:]+/)[1] ?? '', role: 'the printer' }],
-  templateValues: (farm) => ({
-    ...(farm.printer !== undefined && { printer: farm.printer }),
-    ...(farm.veyon && { veyon: veyonValues(farm) }),
-  }),
+  namedAddresses: (farm) =>
+    allPrinters(farm).map(({ address }) => ({ host: address.split(/[/:]+/)[1] ?? '', role: 'the printer' })),
+  templateValues(farm) {
+    const [first] = allPrinters(farm);
+    const printers = farm.rooms.flatMap((room) => printersOf(farm, room).map((each) => ({ ...each, room: room.name })));
+    return {
+      ...(first !== undefined && { printer: first.address, printers }),
+      ...(farm.veyon && { veyon: veyonValues(farm) }),
+    };
+  },
   describeUser: ({ school: { className, alsoIn, teaches, schoolId, born, left } = {} }) => ({
     json: { class: className, alsoIn, teaches, schoolId, born, left },
     label: className,

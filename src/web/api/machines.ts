@@ -204,7 +204,7 @@ async function requireLabMachine({ api, name }: Call): Promise<LabMachine> {
   return machine;
 }
 
-async function power(
+export async function power(
   { nodes: wanted, order: powerAction, ifIdle = false }: z.infer<typeof powerRequest>,
   { api }: Call,
 ): Promise<PowerResults> {

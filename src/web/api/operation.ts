@@ -166,4 +166,9 @@ export function nodeNamed({ live }: Api, name: string): Node {
   return node;
 }
 
+/** Returns the node at which the caller sits, if the request comes from one. */
+export function callingNode({ api, request: { client } }: Pick<Call, 'api' | 'request'>): Node | undefined {
+  return client === undefined ? undefined : api.live.published.byAddress.get(client);
+}
+
 export const emptySchema = z.object({});

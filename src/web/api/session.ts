@@ -4,12 +4,21 @@ import * as z from 'zod';
 import { FarmError } from '../../base/errors.ts';
 import { spendToken } from '../../base/log-budget.ts';
 import { mayViewFarm } from '../../config/addresses/insiders.ts';
+import { farmLanguage, imageLanguage } from '../../overlays/image-language.ts';
 import { cookie, isSecureRequest } from '../request-auth.ts';
 import { accountStamp, findHolder } from '../roles.ts';
 import { type Session, sessionSchema } from '../schemas.ts';
 import type { Login } from '../tokens.ts';
 import type { Api } from './operation.ts';
-import { type Call, emptySchema, findLogin, getOperation, type Operation, postOperation } from './operation.ts';
+import {
+  type Call,
+  callingNode,
+  emptySchema,
+  findLogin,
+  getOperation,
+  type Operation,
+  postOperation,
+} from './operation.ts';
 
 /** The longest session, which covers a school day. */
 const maxSessionMs = 12 * 3_600_000;
@@ -55,6 +64,7 @@ export const sessionOperations: readonly Operation[] = [
 
 function sessionOf({ api, request }: Call, login: Login | undefined): Session {
   const { farm } = api.live.published;
+  const machine = callingNode({ api, request });
   return {
     farm: farm.name,
     user: login?.user,
@@ -64,6 +74,8 @@ function sessionOf({ api, request }: Call, login: Login | undefined): Session {
     takesPasswords: takesPasswords(api),
     mustSignIn: login === undefined && !mayViewFarm(farm, request.client) ? true : undefined,
     httpsPort: farm.tls?.port,
+    machine: machine?.name,
+    language: machine === undefined ? farmLanguage(farm) : imageLanguage(farm.directory, machine.profile.image),
   };
 }
 

@@ -1,12 +1,15 @@
 // The web UI's API client.
+import { translateMessage } from './translate.ts';
 
 /** An error response or a connection failure. */
 export class ApiError extends Error {
   readonly hint: string | undefined;
+  readonly code: string | undefined;
 
-  constructor(message: string, hint?: string) {
-    super(message);
-    this.hint = hint;
+  constructor(message: string, hint?: string, code?: string) {
+    super(translateMessage(message));
+    this.hint = hint && translateMessage(hint);
+    this.code = code;
   }
 }
 
@@ -20,7 +23,7 @@ export async function callApi<Result>(path: string, body?: object): Promise<Resu
   });
   if (response.headers.get('Content-Type') !== 'application/json') throw new ApiError(await response.text());
   const result = await response.json();
-  if (!response.ok) throw new ApiError(result.error.message, result.error.hint);
+  if (!response.ok) throw new ApiError(result.error.message, result.error.hint, result.error.code);
   return result;
 }
 

@@ -1,5 +1,7 @@
 // Display formatting for the web UI.
 import type { Account, Job, Machine, RoomMaps, Use } from '../schemas.ts';
+import { t } from './texts.ts';
+import { dateLocale, isTranslated } from './translate.ts';
 
 /** Returns the page.css colour class for a stage. A text label always accompanies it. */
 export function statusClass({ stage, isAway, isStuck }: Machine): 'up' | 'off' | 'bad' | 'booting' {
@@ -13,6 +15,13 @@ export function stageLabel({ stage, isAway, isStuck, waiting }: Machine): string
   if (waiting === true) return 'waiting';
   if (isAway) return 'away';
   return stage === 'leaving' ? 'shut down' : stage;
+}
+
+export const statusLabels = { up: 'up', booting: 'booting', bad: 'down', off: 'off' } as const;
+
+/** The stages of a boot have only English names, so other languages get the word for its colour. */
+export function translatedStage(machine: Machine, english: string): string {
+  return isTranslated() ? t(statusLabels[statusClass(machine)]) : english;
 }
 
 export function percent(part: number): string {
@@ -33,7 +42,8 @@ export function formatDuration(milliseconds: number): string {
 
 export function formatTime(at: number): string {
   const date = new Date(at);
-  return date.toDateString() === new Date().toDateString() ? date.toLocaleTimeString() : date.toLocaleString();
+  const isToday = date.toDateString() === new Date().toDateString();
+  return isToday ? date.toLocaleTimeString(dateLocale()) : date.toLocaleString(dateLocale());
 }
 
 export function pluralize(count: number, thing: string): string {
@@ -47,7 +57,7 @@ export function personName({ login, fullName }: Account): string {
 /** Says who is logged in at a machine. */
 export function peopleText(use: Use | undefined, nameOf = personName): string {
   const { accounts = [], others = 0 } = use ?? {};
-  return [...accounts.map(nameOf), ...(others > 0 ? ['somebody else'] : [])].join(', ');
+  return [...accounts.map(nameOf), ...(others > 0 ? [t('somebody else')] : [])].join(', ');
 }
 
 export function jobName({ command, user }: Pick<Job, 'command' | 'user'>): string {

@@ -1,6 +1,7 @@
 // Login form, or instructions for getting a secure connection.
 import type { Session } from '../schemas.ts';
 import { fieldsOf } from './forms.ts';
+import { t } from './texts.ts';
 
 export function Login({
   session,
@@ -15,11 +16,11 @@ export function Login({
     signIn({ user: field('user'), password: field('password') });
   };
   return (
-    <section aria-label="Log in" class={maySignIn && takesPasswords ? 'by-password' : undefined}>
-      <h2>Log in</h2>
-      <p class="hint">Log in to see who sits where, to work with a class, or to control machines.</p>
+    <section aria-label={t('Log in')} class={maySignIn && takesPasswords ? 'by-password' : undefined}>
+      <h2>{t('Log in')}</h2>
+      <p class="hint">{t('Log in to see who sits where, to work with a class, or to control machines.')}</p>
       {!maySignIn && httpsPort !== undefined && (
-        <a href={`https://${location.hostname}:${httpsPort}/`}>Continue with HTTPS</a>
+        <a href={`https://${location.hostname}:${httpsPort}/`}>{t('Continue with HTTPS')}</a>
       )}
       {!maySignIn && httpsPort === undefined && (
         <p>
@@ -31,21 +32,21 @@ export function Login({
         <form onSubmit={byPassword}>
           <input
             name="user"
-            aria-label="Name"
-            placeholder="login name"
+            aria-label={t('Name')}
+            placeholder={t('login name')}
             autocomplete="username"
             autocapitalize="off"
             required
           />
           <input
             name="password"
-            aria-label="Password"
-            placeholder="password"
+            aria-label={t('Password')}
+            placeholder={t('password')}
             type="password"
             autocomplete="current-password"
             required
           />
-          <button type="submit">Log in</button>
+          <button type="submit">{t('Log in')}</button>
         </form>
       )}
       {maySignIn && (
@@ -53,12 +54,12 @@ export function Login({
           <input
             name="token"
             aria-label="Token"
-            placeholder="token from farm page token"
+            placeholder={t('token from farm page token')}
             type="password"
             autocomplete="off"
             required
           />
-          <button type="submit">Use token</button>
+          <button type="submit">{t('Use token')}</button>
         </form>
       )}
     </section>

@@ -5,12 +5,22 @@ import { type Act, namesText } from './actions.ts';
 import { callApi } from './api-client.ts';
 import { BootForms, bootLabel } from './boot-forms.tsx';
 import { Fold, Printout } from './fold.tsx';
-import { formatBytes, formatDuration, formatTime, peopleText, percent, personName, pluralize } from './format.ts';
+import {
+  formatBytes,
+  formatDuration,
+  formatTime,
+  peopleText,
+  percent,
+  personName,
+  pluralize,
+  translatedStage,
+} from './format.ts';
 import { fieldsOf } from './forms.ts';
 import { Jobs } from './jobs.tsx';
 import { nextBootText } from './next-boots.tsx';
 import { PowerButtons } from './power-buttons.tsx';
 import { Sparklines } from './sparklines.tsx';
+import { t } from './texts.ts';
 import { useApi } from './use-api.ts';
 
 interface MachinesProps {
@@ -33,11 +43,11 @@ export function Machines({ names, room, isAdmin, isTeacher, people, act, move, c
   const lab = useApi<Lab>(isAdmin ? '/lab' : undefined, { intervalMs: labIntervalMs });
   const inLab = new Map(Object.entries(lab.answer ?? {}));
   return (
-    <section class="selection" aria-label="Selected machines">
+    <section class="selection" aria-label={t('Selected machines')}>
       <h2>
         {namesText(names)}
         <button type="button" onClick={close}>
-          Close
+          {t('Close')}
         </button>
       </h2>
       {machine && <Facts machine={machine} use={room.uses.get(name)} isBrief={isTeacher} />}
@@ -71,9 +81,13 @@ function accountText(account: Account): string {
 function Facts({ machine, use, isBrief }: FactsProps) {
   const { id, stage, since, detail, address, mac, measures, flags, version, nextBoot, reached = {} } = machine;
   const stages = Object.entries(reached).sort(([, one], [, other]) => one - other);
+  const stageText = translatedStage(machine, stage);
   const brief = {
-    Stage: since === undefined || stage === 'silent' ? stage : `${stage} since ${formatTime(since)}`,
-    'Logged in': peopleText(use, accountText),
+    [t('Stage')]:
+      since === undefined || stage === 'silent'
+        ? stageText
+        : t('{stage} since {time}', { stage: stageText, time: formatTime(since) }),
+    [t('Logged in')]: peopleText(use, accountText),
   };
   const facts = {
     ...brief,

@@ -1,35 +1,47 @@
 // Web UI entry point: token login, live updates and command notifications.
 import { render } from 'preact';
 import { useEffect } from 'preact/hooks';
-import { usePupils } from '../../features/school/browser/index.tsx';
+import { RoomPower, usePupils } from '../../features/school/browser/index.tsx';
 import type { Session } from '../schemas.ts';
 import { apiErrorText, callApi } from './api-client.ts';
 import { Login } from './login.tsx';
 import { Notices, useNotices } from './notices.tsx';
 import { Room } from './room.tsx';
+import { t } from './texts.ts';
+import { setLanguage } from './translate.ts';
 import { useRoom } from './use-room.ts';
 import { useSession } from './use-session.ts';
+
+const panels = [RoomPower];
 
 function App({ first, errorText }: { readonly first: Session; readonly errorText: string }) {
   const notices = useNotices();
   const { act } = notices;
   const { session, hasEnded, isUnanswered, check, change } = useSession(first, notices.clear);
   const { room, isLost } = useRoom(session.user, check);
+  // What only administrators see is not translated, and half a translation would be harder to read than none.
+  const language = session.role === 'admin' ? 'en' : session.language;
+  setLanguage(language);
   useEffect(() => void act('', Promise.resolve({ kind: 'refused', text: errorText })), []);
   useEffect(() => {
+    document.documentElement.lang = language;
     document.title = `${room?.troubles.size ? `(${room.troubles.size}) ` : ''}${session.farm} – farm`;
   });
   const signIn = (credentials: object): void =>
     void act(
-      'Logging in',
+      t('Logging in'),
       change('/session', credentials).then(() => ''),
     );
-  const outage = isUnanswered ? 'The server does not answer.' : 'The server sends no updates.';
+  const outage = isUnanswered ? t('The server does not answer.') : t('The server sends no updates.');
   return (
     <>
       <div role="alert">
-        {hasEnded && <p class="banner">Your session has ended. Log in again.</p>}
-        {isLost && !session.mustSignIn && <p class="banner">{outage} Showing the last known state.</p>}
+        {hasEnded && <p class="banner">{t('Your session has ended. Log in again.')}</p>}
+        {isLost && !session.mustSignIn && (
+          <p class="banner">
+            {outage} {t('Showing the last known state.')}
+          </p>
+        )}
       </div>
       {room && !session.mustSignIn && (
         <Room
@@ -40,9 +52,10 @@ function App({ first, errorText }: { readonly first: Session; readonly errorText
           act={act}
           signIn={signIn}
           usePeople={usePupils}
+          panels={panels}
           signOut={() =>
             void act(
-              'Logging out',
+              t('Logging out'),
               change('/logout', {}).then(() => ''),
             )
           }

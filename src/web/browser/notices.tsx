@@ -3,6 +3,7 @@ import { useEffect, useState } from 'preact/hooks';
 import type { Act, Result } from './actions.ts';
 import { ApiError } from './api-client.ts';
 import { Lines } from './lines.tsx';
+import { t } from './texts.ts';
 
 interface Notice extends Omit<Result, 'kind'> {
   readonly id: number;
@@ -72,7 +73,7 @@ function NoticeBox({ kind, text, lines = [], close }: Notice & { readonly close:
     <div class={`notice ${kind}`} onPointerEnter={() => setPointedAt(true)} onPointerLeave={() => setPointedAt(false)}>
       <p>{text}</p>
       <button type="button" onClick={close}>
-        Close
+        {t('Close')}
       </button>
       <Lines lines={lines} />
     </div>

@@ -19,6 +19,7 @@ import {
   tileSize,
 } from './layout.ts';
 import { nextBootMark } from './next-boots.tsx';
+import { t } from './texts.ts';
 import { Dot, StraySeat, Tile } from './tile.tsx';
 
 interface PlanProps {
@@ -198,7 +199,7 @@ export function Plan({ room, selected, isArranging, showsLoad, moving, select, p
   const more = isArranging ? spareCells : 0;
   const hoveredJob = room.jobs.get(hovered?.id ?? '');
   return (
-    <section class="plan" aria-label="The room" ref={frame}>
+    <section class="plan" aria-label={t('The room')} ref={frame}>
       {machines.length === 0 && (
         <p class="hint">
           No machines yet. Switch a PC on, with network boot first: it appears under “Unknown machines”.

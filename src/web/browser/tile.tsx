@@ -1,7 +1,7 @@
 // Machine tiles and job dots. There may be thousands, so each re-renders only when its props change.
 import { Component } from 'preact';
 import type { Machine } from '../schemas.ts';
-import { percent, pluralize, stageLabel, statusClass } from './format.ts';
+import { percent, pluralize, stageLabel, statusClass, translatedStage } from './format.ts';
 
 abstract class PureComponent<Props extends object> extends Component<Props> {
   override shouldComponentUpdate(next: Props): boolean {
@@ -32,13 +32,14 @@ export class Tile extends PureComponent<TileProps> {
     const { name, machine, people, note, jobs, maxDots, showsBars, x, y, isSelected, isTroubled, isEntry } = this.props;
     const { measures, flags } = machine;
     const stage = stageLabel(machine);
+    const stageText = translatedStage(machine, stage);
     const use =
       measures === undefined ? [] : [`CPU ${percent(measures.busy)}`, `memory ${percent(measures.memoryUsed)}`];
     // Job dots need the space below the bars, so with them a note takes the place of the bars.
     const hasBars = showsBars && measures !== undefined && (note === '' || jobs === 0);
     const label = [
       name,
-      stage,
+      stageText,
       isTroubled && 'needs attention',
       ...flags,
       ...use,
@@ -60,7 +61,7 @@ export class Tile extends PureComponent<TileProps> {
       >
         <b title={name}>{name}</b>
         <span class={stage === 'up' && !isTroubled && people !== '' ? 'stage implied' : 'stage'}>
-          {isTroubled ? `! ${stage}` : stage}
+          {isTroubled ? `! ${stageText}` : stageText}
         </span>
         <span class={showsBars ? 'people' : `people ${jobs > 0 ? 'above-dots' : 'wrapped'}`}>
           {[people, ...flags].filter(Boolean).join(' · ')}

@@ -229,7 +229,7 @@ it("spells a time zone as the system's files do", () => {
 
 function outlook(profile: string, now: string): readonly string[] {
   const findings = outlookFindings(
-    'room',
+    'profile room',
     farmWith(profile).nodes[0]!.profile.hours!,
     Temporal.PlainDateTime.from(now),
   );

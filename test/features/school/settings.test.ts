@@ -25,7 +25,7 @@ nodes:
 const farmWith = (lines: string, directory = '/srv/school'): Farm => parseFarm(`${room}${lines}\n`, directory);
 
 it.each(['ipp://10.11.0.5/ipp/print', 'ipps://print.school.lan:631/printers/Laser_2'])('%s is a printer', (address) => {
-  expect(farmWith(`printer: ${address}`).printer).toBe(address);
+  expect(farmWith(`printer: ${address}`).printers).toEqual([{ name: 'printer', address }]);
 });
 
 it.each(['10.11.0.5', 'true', 'ipp://10.11.0.5', 'socket://10.11.0.5/', "ipp://host/ann's", 'ipp://host/a%20b'])(
@@ -40,7 +40,7 @@ it('veyon needs a shared /home', () => {
   expect(() => parseFarm(text, '/srv/school')).toThrow('add `shared: [/home]` to a profile');
 });
 
-it("Veyon's list has the nodes that share /home, by profile", () => {
+it("Veyon's list has the nodes that share /home, by profile until one has a room", () => {
   const { computers } = veyonValues(farmWith('veyon: true'));
   const [main, art, ...hosts] = JSON.parse(Buffer.from(computers, 'base64').toString()).a;
   expect([main.Name, art.Name]).toEqual(['school', 'art']);
@@ -51,10 +51,35 @@ it("Veyon's list has the nodes that share /home, by profile", () => {
   expect(new Set([main, art, ...hosts].map(({ Uid }) => Uid)).size).toBe(4);
 });
 
+const inRooms = (lines: string): Farm =>
+  parseFarm(`${room.replace(/(10\.11\.0\.1[01])/g, '$1, room: 101')}${lines}\n`, '/srv/school');
+
+it('a room is one location of Veyon, whatever its profiles', () => {
+  const { computers } = veyonValues(inRooms('veyon: true'));
+  const [location, ...hosts] = JSON.parse(Buffer.from(computers, 'base64').toString()).a;
+  expect(location.Name).toBe('101');
+  expect(hosts).toMatchObject(['n1', 'n2'].map((Name) => ({ Name, ParentUid: location.Uid })));
+});
+
+it("a room's printers replace those of the farm", () => {
+  const farm = inRooms('printer: ipp://hall/a\nrooms: { 101: { printer: { laser: ipp://b/b, Colour: ipp://c/c } } }');
+  const files = renderOverlay(readOverlaySources(builtinOverlays), templateValues(farm, Buffer.alloc(32), ''));
+  const linesOf = (node: string) => {
+    const { body } = files.find(({ path }) => path === `etc/farm/printers$$HOST=${node}$$`) ?? {};
+    return body?.kind === 'bytes' ? body.bytes.toString().match(/^\w.*/gm) : undefined;
+  };
+  expect(linesOf('n2')).toEqual(['laser ipp://b/b', 'Colour ipp://c/c']);
+  expect(linesOf('n3')).toEqual(['printer ipp://hall/a']);
+  expect(() => inRooms('rooms: { 101: { printer: { "a b": ipp://b/b } } }')).toThrow('expected a name: a letter');
+});
+
 it('without the keys, nodes get no settings or units for Veyon and CUPS', () => {
   const sources = readOverlaySources(builtinOverlays);
   const paths = renderOverlay(sources, templateValues(farmWith(''), Buffer.alloc(32), '')).map(({ path }) => path);
-  expect(paths.filter((path) => /veyon|cups|printer/i.test(path))).toEqual(['usr/lib/farm/veyon-server']);
+  expect(paths.filter((path) => /veyon|cups|printer/i.test(path))).toEqual([
+    'usr/lib/farm/set-up-printers',
+    'usr/lib/farm/veyon-server',
+  ]);
 });
 
 it('the doctor names what the images lack, and a room without teachers', () => {

@@ -99,7 +99,7 @@ describe("a teacher's login in the API", { timeout: 180_000 }, () => {
     expect((await logIn(user, given)).outcome).toBe('401 page.login');
   });
 
-  it('is refused every operation but those for classes, also when its cookie is used as a token', async () => {
+  it('is refused every operation but those for classes and rooms, also when its cookie is used as a token', async () => {
     const allowed = operations.filter(({ allowsLimitedLogin }) => allowsLimitedLogin).map(({ path }) => path);
     expect(allowed).toEqual([
       '/logout',
@@ -109,6 +109,7 @@ describe("a teacher's login in the API", { timeout: 180_000 }, () => {
       '/classes/{name}/hand-out',
       '/classes/{name}/collect',
       '/pupils/{name}/password',
+      '/rooms/{name}/power',
     ]);
     const exchanged = await call('/session', '', { token: (await logIn('bhart')).cookie.split('=')[1] });
     expect(exchanged.value).toMatchObject({ user: 'bhart', role: 'teacher' });
@@ -292,6 +293,8 @@ describe('the page of a teacher', { timeout: 180_000 }, () => {
     expect(await page.locator('button:not(.tile)').allTextContents()).toEqual([
       'Log out bhart',
       'Close',
+      'Switch all on',
+      'Shut all down',
       'Refresh',
       'Hand out',
     ]);

@@ -35,7 +35,7 @@ test('the status counts nodes by stage, and those that wait', () => {
   const received = readStatus(JSON.parse(JSON.stringify(status)));
   expect(received.nodes.map((node) => node.waiting)).toEqual([undefined, true, undefined, undefined, undefined]);
   expect(progressLine(received)).toBe('1 of 5 up; booting: 1 dhcp, 2 kernel; 1 waiting for the server\n\n');
-  expect(statusRoom(status, [], 0).machines.get('n1')?.waiting).toBe(true);
+  expect(statusRoom(status, [], () => 'default', 0).machines.get('n1')?.waiting).toBe(true);
 });
 
 test('one booting node, and nodes that have long left for their disks, are no boot storm', () => {

@@ -8,30 +8,33 @@ import type { SchoolClassView } from '../page/schemas.ts';
 import { Handouts } from './handouts.tsx';
 import { Pupils } from './pupils.tsx';
 import { pupilsOf } from './search.ts';
+import { t } from './texts.ts';
 
 interface ClassesProps {
   readonly classes: readonly SchoolClassView[];
   readonly room: RoomMaps;
+  /** The room of the floor plan. */
+  readonly shown: RoomMaps;
   readonly act: Act;
 }
 
 const { compare } = new Intl.Collator(undefined, { numeric: true });
 
-export function Classes({ classes, room, act }: ClassesProps) {
+export function Classes({ classes, room, shown, act }: ClassesProps) {
   const sorted = [...classes].sort((a, b) => compare(a.name, b.name));
-  const [chosen, choose] = useState(() => (classInRoom(sorted, room) ?? sorted[0])?.group);
+  const [chosen, choose] = useState(() => (classInRoom(sorted, shown) ?? sorted[0])?.group);
   // The class stays during a transfer, or its result would never be seen.
   const [isBusy, setBusy] = useState(false);
   const schoolClass = sorted.find(({ group }) => group === chosen) ?? sorted[0];
   if (schoolClass === undefined) return null;
   const { name, group, mayHandOut, pupils } = schoolClass;
   return (
-    <section class="classes" aria-label="Class">
+    <section class="classes" aria-label={t('Class')}>
       <h2>
-        Class {name}
+        {t('Class')} {name}
         {sorted.length > 1 && (
           <select
-            aria-label="Choose a class"
+            aria-label={t('Choose a class')}
             value={group}
             disabled={isBusy}
             onChange={({ currentTarget }) => choose(currentTarget.value)}
@@ -44,11 +47,11 @@ export function Classes({ classes, room, act }: ClassesProps) {
           </select>
         )}
       </h2>
-      {pupils.length === 0 && <p class="hint">No pupils.</p>}
+      {pupils.length === 0 && <p class="hint">{t('No pupils.')}</p>}
       {pupils.length > 0 && (
         <div key={group}>
           {mayHandOut && <Handouts schoolClass={schoolClass} act={act} isBusy={isBusy} setBusy={setBusy} />}
-          <Fold title={`Pupils (${pupils.length})`}>
+          <Fold title={t('Pupils ({count})', { count: pupils.length })}>
             <Pupils pupils={pupilsOf(schoolClass)} room={room} act={act} />
           </Fold>
         </div>

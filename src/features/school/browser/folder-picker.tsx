@@ -3,6 +3,7 @@
 import { useState } from 'preact/hooks';
 import { useApi } from '../../../web/browser/use-api.ts';
 import type { Handouts } from '../page/schemas.ts';
+import { t } from './texts.ts';
 
 interface FolderPickerProps {
   /** The API path of the class. */
@@ -26,8 +27,8 @@ export function FolderPicker({ path, offers, chosen, choose }: FolderPickerProps
   return (
     <div class="picker">
       <input
-        aria-label="Search your folders"
-        placeholder="Search your folders"
+        aria-label={t('Search your folders')}
+        placeholder={t('Search your folders')}
         value={typed}
         onInput={({ currentTarget }) => {
           setTyped(currentTarget.value);
@@ -36,13 +37,13 @@ export function FolderPicker({ path, offers, chosen, choose }: FolderPickerProps
       />
       {folders.length > 0 && (
         <select
-          aria-label="Folder to hand out"
+          aria-label={t('Folder to hand out')}
           size={Math.min(maxRows, folders.length + 1)}
           value={chosen}
           onChange={({ currentTarget }) => choose(currentTarget.value)}
         >
           <option value="" disabled>
-            Choose a folder
+            {t('Choose a folder')}
           </option>
           {folders.map((folder) => (
             <option key={folder} value={folder}>
@@ -51,9 +52,9 @@ export function FolderPicker({ path, offers, chosen, choose }: FolderPickerProps
           ))}
         </select>
       )}
-      {found === undefined && <p class="hint">{search.refusal ?? 'Searching …'}</p>}
-      {found?.folders.length === 0 && <p class="hint">No folder was found.</p>}
-      {found?.moreFolders && <p class="hint">Not all folders are listed. Type a name or a path.</p>}
+      {found === undefined && <p class="hint">{search.refusal ?? t('Searching …')}</p>}
+      {found?.folders.length === 0 && <p class="hint">{t('No folder was found.')}</p>}
+      {found?.moreFolders && <p class="hint">{t('Not all folders are listed. Type a name or a path.')}</p>}
     </div>
   );
 }

@@ -2,9 +2,10 @@
 
 import { useState } from 'preact/hooks';
 import { ApiError, callApi } from '../../../web/browser/api-client.ts';
-import { formatBytes, pluralize } from '../../../web/browser/format.ts';
+import { formatBytes } from '../../../web/browser/format.ts';
 import { useApi } from '../../../web/browser/use-api.ts';
 import type { Preview } from '../page/schemas.ts';
+import { t } from './texts.ts';
 import { FileNotes } from './transfer-result.tsx';
 import { useReveal } from './use-reveal.ts';
 
@@ -31,20 +32,23 @@ export function HandoutPreview({ path, folder, isBusy, handOut }: HandoutPreview
     const current = await callApi<Preview>(previewPath);
     if (answer !== undefined && fileNames(current) === fileNames(answer)) return;
     reload();
-    throw new ApiError(`${folder} has changed, so nothing was handed out`, 'check its files, and press Hand out again');
+    throw new ApiError(
+      t('{folder} has changed, so nothing was handed out', { folder }),
+      t('check its files, and press Hand out again'),
+    );
   };
   return (
     <div class="preview" ref={useReveal(answer ?? refusal)}>
       {refusal !== undefined && <p class="trouble bad">{refusal}</p>}
-      {folder !== '' && (answer ?? refusal) === undefined && <p class="hint">Reading the folder …</p>}
+      {folder !== '' && (answer ?? refusal) === undefined && <p class="hint">{t('Reading the folder …')}</p>}
       {answer && <Files folder={folder} preview={answer} />}
       <p class="buttons">
         <button type="button" disabled={isBusy || answer === undefined} onClick={() => handOut(hidden, check)}>
-          Hand out
+          {t('Hand out')}
         </button>
         {(hidden || (answer !== undefined && answer.hidden.length > 0)) && (
           <label>
-            <input type="checkbox" checked={hidden} onChange={() => setHidden(!hidden)} /> Include hidden files
+            <input type="checkbox" checked={hidden} onChange={() => setHidden(!hidden)} /> {t('Include hidden files')}
           </label>
         )}
       </p>
@@ -57,16 +61,20 @@ function Files({ folder, preview }: { readonly folder: string; readonly preview:
   return (
     <>
       <p>
-        <b>{pluralize(fileCount, 'file')}</b> of <bdi>{folder}</bdi> will go to <bdi>{preview.folder}</bdi>
+        {t.parts('{files} of {folder} will go to {target}', {
+          files: <b>{t('{count} file|{count} files', { count: fileCount })}</b>,
+          folder: <bdi>{folder}</bdi>,
+          target: <bdi>{preview.folder}</bdi>,
+        })}
       </p>
-      <ul class="rows files" aria-label="Files to hand out">
+      <ul class="rows files" aria-label={t('Files to hand out')}>
         {files.map(({ path, bytes }) => (
           <li key={path}>
             <bdi>{path}</bdi>
             <span class="hint">{bytes < 2 ** 20 ? `${Math.ceil(bytes / 1024)} KB` : formatBytes(bytes)}</span>
           </li>
         ))}
-        {fileCount > files.length && <li>and {fileCount - files.length} more</li>}
+        {fileCount > files.length && <li>{t('and {count} more', { count: fileCount - files.length })}</li>}
       </ul>
       <FileNotes {...preview} />
     </>

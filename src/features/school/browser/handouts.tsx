@@ -9,12 +9,13 @@ import type { Handouts as Offers, Report, SchoolClassView } from '../page/schema
 import { FolderPicker } from './folder-picker.tsx';
 import { HandoutList } from './handout-list.tsx';
 import { HandoutPreview } from './handout-preview.tsx';
+import { t } from './texts.ts';
 import { TransferResult } from './transfer-result.tsx';
 
 const labels = {
-  'hand-out': { doing: 'Handing out', done: 'Handed out to' },
-  collect: { doing: 'Collecting', done: 'Collected from' },
-};
+  'hand-out': { doing: 'Handing out {folder}', done: 'Handed out to {pupils}' },
+  collect: { doing: 'Collecting {folder}', done: 'Collected from {pupils}' },
+} as const;
 type Transfer = keyof typeof labels;
 
 interface HandoutsProps {
@@ -40,12 +41,12 @@ export function Handouts({ schoolClass, act, isBusy, setBusy }: HandoutsProps) {
       await check?.();
       const report = await callApi<Report>(`${path}/${transfer}`, body);
       choose('');
-      setLast({ headline: `${labels[transfer].done} ${outcomeOf(report).summary}`, report });
+      setLast({ headline: t(labels[transfer].done, { pupils: summaryOf(report) }), report });
       return '';
     };
     setBusy(true);
     setLast(undefined);
-    await act(`${labels[transfer].doing} ${body.folder}`, work());
+    await act(t(labels[transfer].doing, { folder: body.folder }), work());
     setBusy(false);
     reload();
   };
@@ -57,13 +58,15 @@ export function Handouts({ schoolClass, act, isBusy, setBusy }: HandoutsProps) {
   return (
     <>
       <h3>
-        Handouts
+        {t('Handouts')}
         <button type="button" onClick={refresh}>
-          Refresh
+          {t('Refresh')}
         </button>
       </h3>
-      {answer === undefined && <p class="hint">{refusal ?? 'Loading …'}</p>}
-      {answer?.folders.length === 0 && <p class="hint">Make a folder in your home at a PC, and press Refresh.</p>}
+      {answer === undefined && <p class="hint">{refusal ?? t('Loading …')}</p>}
+      {answer?.folders.length === 0 && (
+        <p class="hint">{t('Make a folder in your home at a PC, and press Refresh.')}</p>
+      )}
       {answer !== undefined && answer.folders.length > 0 && (
         <>
           <FolderPicker
@@ -96,4 +99,10 @@ export function Handouts({ schoolClass, act, isBusy, setBusy }: HandoutsProps) {
       )}
     </>
   );
+}
+
+function summaryOf(report: Report): string {
+  const { whole: some, partial } = outcomeOf(report);
+  const whole = t('{some} of {count} pupil|{some} of {count} pupils', { some, count: report.pupils.length });
+  return partial === 0 ? whole : t('{whole}, and {count} in part', { whole, count: partial });
 }

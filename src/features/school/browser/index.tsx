@@ -1,16 +1,20 @@
 // The school's part of the web UI: the classes, and the pupils that a search finds or that sit at a machine.
 import { useMemo, useState } from 'preact/hooks';
-import { loadedAt, pluralize } from '../../../web/browser/format.ts';
+import { loadedAt } from '../../../web/browser/format.ts';
 import type { UsePeople } from '../../../web/browser/people.ts';
+import { t as coreText } from '../../../web/browser/texts.ts';
 import { useApi } from '../../../web/browser/use-api.ts';
 import type { SchoolClassView } from '../page/schemas.ts';
 import { Classes } from './classes.tsx';
 import { Pupils } from './pupils.tsx';
 import { pupilsOf, searchSchool } from './search.ts';
+import { t } from './texts.ts';
+
+export { RoomPower } from './room-power.tsx';
 
 const noClasses: readonly SchoolClassView[] = [];
 
-export const usePupils: UsePeople = (room, session, act) => {
+export const usePupils: UsePeople = (room, shown, session, act) => {
   const [wanted, setWanted] = useState<string>();
   const { answer: classes = noClasses, refusal } = useApi<readonly SchoolClassView[]>(
     session.user === undefined ? undefined : '/classes',
@@ -25,20 +29,24 @@ export const usePupils: UsePeople = (room, session, act) => {
     [classes],
   );
   return {
-    searchHint: classes.length > 0 ? 'PC, name or class' : undefined,
+    hasClasses: classes.length > 0,
+    searchHint: classes.length > 0 ? t('PC, name or class') : undefined,
     find(text) {
       const { machines, pupils } = searchSchool(text, room, classes);
       setWanted(text);
-      return { machines, count: pupils.length > 0 ? pluralize(pupils.length, 'pupil') : undefined };
+      return {
+        machines,
+        count: pupils.length > 0 ? t('{count} pupil|{count} pupils', { count: pupils.length }) : undefined,
+      };
     },
     hasResults: found.length > 0,
     clearResults: () => setWanted(undefined),
     results: (close) => (
-      <section aria-label="Pupils found">
+      <section aria-label={t('Pupils found')}>
         <h2>
-          {pluralize(found.length, 'pupil')}
+          {t('{count} pupil|{count} pupils', { count: found.length })}
           <button type="button" onClick={close}>
-            Close
+            {coreText('Close')}
           </button>
         </h2>
         <Pupils pupils={found} room={room} act={act} />
@@ -51,7 +59,7 @@ export const usePupils: UsePeople = (room, session, act) => {
     sections: (
       <>
         {refusal && <p class="hint">{refusal}</p>}
-        {classes.length > 0 && <Classes classes={classes} room={room} act={act} />}
+        {classes.length > 0 && <Classes classes={classes} room={room} shown={shown} act={act} />}
       </>
     ),
   };

@@ -5,6 +5,7 @@ import { callApi } from '../../../web/browser/api-client.ts';
 import { personName } from '../../../web/browser/format.ts';
 import type { RoomMaps } from '../../../web/schemas.ts';
 import type { Pupil } from './search.ts';
+import { t } from './texts.ts';
 
 interface PupilsProps {
   readonly pupils: readonly Pupil[];
@@ -26,7 +27,8 @@ export function Pupils({ pupils, room, act }: PupilsProps) {
   };
   const onReset = (pupil: Pupil): void => {
     const who = `${personName(pupil)} (${pupil.login})`;
-    if (confirm(`New password for ${who}? The old one stops working.`)) void act(`New password: ${who}`, reset(pupil));
+    if (confirm(t('New password for {who}? The old one stops working.', { who })))
+      void act(`${t('New password')}: ${who}`, reset(pupil));
   };
   const listed = pupils.slice(0, maxListed).sort((a, b) => compare(personName(a), personName(b)));
   return (
@@ -38,22 +40,28 @@ export function Pupils({ pupils, room, act }: PupilsProps) {
             <span class="hint">{[pupil.login, pupil.class, seats.get(pupil.login)].filter(Boolean).join(' · ')}</span>
           </span>
           {pupil.mayReset && (
-            <button type="button" aria-label={`New password for ${pupil.login}`} onClick={() => onReset(pupil)}>
-              New password
+            <button
+              type="button"
+              aria-label={t('New password for {who}', { who: pupil.login })}
+              onClick={() => onReset(pupil)}
+            >
+              {t('New password')}
             </button>
           )}
           {shown?.login === pupil.login && (
             <p class="result" role="status">
               <code class="password">{shown.password}</code>
               <button type="button" onClick={() => setShown(undefined)}>
-                Hide
+                {t('Hide')}
               </button>
-              <span class="hint">Shown only this once. It must be changed at the next login.</span>
+              <span class="hint">{t('Shown only this once. It must be changed at the next login.')}</span>
             </p>
           )}
         </li>
       ))}
-      {pupils.length > maxListed && <li class="hint">and {pupils.length - maxListed} more: search for a name</li>}
+      {pupils.length > maxListed && (
+        <li class="hint">{t('and {count} more: search for a name', { count: pupils.length - maxListed })}</li>
+      )}
     </ul>
   );
 }

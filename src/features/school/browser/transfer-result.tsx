@@ -1,8 +1,10 @@
 // Shows how handing out or collecting has ended, and what each pupil is missing.
 
 import { personName } from '../../../web/browser/format.ts';
-import { differentHint, outcomeOf, problemsOf } from '../handouts/outcome.ts';
+import { translateMessage } from '../../../web/browser/translate.ts';
+import { differentHint, outcomeOf, problemsOf, type Wording } from '../handouts/outcome.ts';
 import type { Report, SchoolClassView } from '../page/schemas.ts';
+import { t } from './texts.ts';
 import { useReveal } from './use-reveal.ts';
 
 interface TransferResultProps {
@@ -10,6 +12,15 @@ interface TransferResultProps {
   readonly report: Report;
   readonly schoolClass: SchoolClassView;
 }
+
+/** The server writes a reason alone, or after a path and a colon. */
+const translateReason = (text: string): string => text.replace(/(?<=^|: )[^:]+$/, translateMessage);
+
+const wording: Wording = {
+  reason: translateReason,
+  leftOut: (file) => t('left out {file}', { file: translateReason(file) }),
+  different: (files) => t('already has a different {files}', { files }),
+};
 
 export function TransferResult({ headline, report, schoolClass }: TransferResultProps) {
   const { folder, pupils } = report;
@@ -20,15 +31,19 @@ export function TransferResult({ headline, report, schoolClass }: TransferResult
         <b class={outcomeOf(report).isComplete ? 'stage up' : 'stage bad'}>{headline}</b>
         {`\n${folder}`}
       </p>
-      {keeping.length > 0 && <p>{`${keeping.length} already had some of the files; those were not overwritten.`}</p>}
+      {keeping.length > 0 && (
+        <p>{t('{count} already had some of the files; those were not overwritten.', { count: keeping.length })}</p>
+      )}
       <FileNotes {...report} />
       {[...namesByProblem(report, schoolClass)].map(([problem, names]) => (
         <p key={problem} class="trouble bad">
-          <b>{names.length > 1 && names.length === pupils.length ? 'Every pupil' : names.join(', ')}</b>
+          <b>{names.length > 1 && names.length === pupils.length ? t('Every pupil') : names.join(', ')}</b>
           {`\n${problem}`}
         </p>
       ))}
-      {pupils.some(({ different }) => different !== undefined) && <p>Hint: {differentHint}.</p>}
+      {pupils.some(({ different }) => different !== undefined) && (
+        <p>{t('Hint: {hint}.', { hint: t(differentHint) })}</p>
+      )}
     </div>
   );
 }
@@ -37,11 +52,15 @@ export function TransferResult({ headline, report, schoolClass }: TransferResult
 export function FileNotes({ leftOut, hidden = [], ownerOnly = [] }: Pick<Report, 'leftOut' | 'hidden' | 'ownerOnly'>) {
   return (
     <>
-      {leftOut.length > 0 && <p class="trouble warn">{leftOut.map((text) => `left out ${text}`).join('\n')}</p>}
+      {leftOut.length > 0 && <p class="trouble warn">{leftOut.map(wording.leftOut).join('\n')}</p>}
       {ownerOnly.length > 0 && (
-        <p class="trouble warn">This includes files that only you could read: {ownerOnly.join(', ')}</p>
+        <p class="trouble warn">
+          {t('This includes files that only you could read: {files}', { files: ownerOnly.join(', ') })}
+        </p>
       )}
-      {hidden.length > 0 && <p class="hint">Hidden and backup files stay with you: {hidden.join(', ')}</p>}
+      {hidden.length > 0 && (
+        <p class="hint">{t('Hidden and backup files stay with you: {files}', { files: hidden.join(', ') })}</p>
+      )}
     </>
   );
 }
@@ -50,7 +69,7 @@ function namesByProblem({ pupils }: Report, schoolClass: SchoolClassView): Reado
   const names = new Map(schoolClass.pupils.map((pupil) => [pupil.login, personName(pupil)]));
   const groups = new Map<string, readonly string[]>();
   for (const pupil of pupils) {
-    const problem = problemsOf(pupil).join('\n');
+    const problem = problemsOf(pupil, wording).join('\n');
     if (problem !== '') groups.set(problem, [...(groups.get(problem) ?? []), names.get(pupil.login) ?? pupil.login]);
   }
   return groups;

@@ -1,0 +1,115 @@
+// The texts of the web UI's core that a teacher sees, in German, French, Spanish and Italian.
+import { translator } from './translate.ts';
+
+export const texts = {
+  'Log in': ['Anmelden', 'Se connecter', 'Iniciar sesión', 'Accedi'],
+  'Logging in': ['Anmeldung', 'Connexion', 'Inicio de sesión', 'Accesso'],
+  'Log out {user}': ['{user} abmelden', 'Déconnecter {user}', 'Cerrar la sesión de {user}', 'Disconnetti {user}'],
+  'Logging out': ['Abmeldung', 'Déconnexion', 'Cierre de sesión', 'Disconnessione'],
+  'Log in to see who sits where, to work with a class, or to control machines.': [
+    'Melden Sie sich an, um zu sehen, wer wo sitzt, mit einer Klasse zu arbeiten oder PCs zu steuern.',
+    'Connectez-vous pour voir qui est assis où, travailler avec une classe ou commander les postes.',
+    'Inicie sesión para ver quién se sienta dónde, trabajar con una clase o controlar los equipos.',
+    'Acceda per vedere chi siede dove, lavorare con una classe o controllare i PC.',
+  ],
+  'Continue with HTTPS': ['Weiter mit HTTPS', 'Continuer en HTTPS', 'Continuar con HTTPS', 'Continua con HTTPS'],
+  Name: ['Name', 'Nom', 'Nombre', 'Nome'],
+  'login name': ['Anmeldename', 'identifiant', 'nombre de usuario', 'nome utente'],
+  Password: ['Passwort', 'Mot de passe', 'Contraseña', 'Password'],
+  password: ['Passwort', 'mot de passe', 'contraseña', 'password'],
+  'token from farm page token': [
+    'Token aus farm page token',
+    'jeton de farm page token',
+    'token de farm page token',
+    'token di farm page token',
+  ],
+  'Use token': ['Token verwenden', 'Utiliser le jeton', 'Usar el token', 'Usa il token'],
+  'Your session has ended. Log in again.': [
+    'Ihre Sitzung ist beendet. Melden Sie sich erneut an.',
+    'Votre session est terminée. Reconnectez-vous.',
+    'Su sesión ha terminado. Vuelva a iniciar sesión.',
+    'La sessione è terminata. Acceda di nuovo.',
+  ],
+  'The server does not answer.': [
+    'Der Server antwortet nicht.',
+    'Le serveur ne répond pas.',
+    'El servidor no responde.',
+    'Il server non risponde.',
+  ],
+  'The server sends no updates.': [
+    'Der Server sendet keine Aktualisierungen.',
+    'Le serveur n’envoie pas de mises à jour.',
+    'El servidor no envía actualizaciones.',
+    'Il server non invia aggiornamenti.',
+  ],
+  'Showing the last known state.': [
+    'Sie sehen den letzten bekannten Stand.',
+    'Le dernier état connu est affiché.',
+    'Se muestra el último estado conocido.',
+    'È mostrato l’ultimo stato noto.',
+  ],
+  Manual: ['Handbuch', 'Manuel', 'Manual', 'Manuale'],
+  Close: ['Schließen', 'Fermer', 'Cerrar', 'Chiudi'],
+  Find: ['Suchen', 'Rechercher', 'Buscar', 'Cerca'],
+  'Find a machine': ['PC suchen', 'Rechercher un poste', 'Buscar un equipo', 'Cerca un PC'],
+  '{count} machine|{count} machines': [
+    '{count} PC|{count} PCs',
+    '{count} poste|{count} postes',
+    '{count} equipo|{count} equipos',
+    '{count} PC',
+  ],
+  '{things} found': ['{things} gefunden', 'Résultat : {things}', 'Resultado: {things}', 'Risultato: {things}'],
+  '{one} and {other}': ['{one} und {other}', '{one} et {other}', '{one} y {other}', '{one} e {other}'],
+  Room: ['Raum', 'Salle', 'Aula', 'Aula'],
+  'All rooms': ['Alle Räume', 'Toutes les salles', 'Todas las aulas', 'Tutte le aule'],
+  'The room': ['Der Raum', 'La salle', 'El aula', 'L’aula'],
+  'Selected machines': ['Ausgewählte PCs', 'Postes sélectionnés', 'Equipos seleccionados', 'PC selezionati'],
+  up: ['an', 'en marche', 'en marcha', 'in funzione'],
+  booting: ['beim Start', 'en démarrage', 'arrancando', 'in avvio'],
+  down: ['gestört', 'en panne', 'con fallo', 'in errore'],
+  off: ['aus', 'à l’arrêt', 'sin encender', 'non in funzione'],
+  Stage: ['Zustand', 'État', 'Estado', 'Stato'],
+  '{stage} since {time}': ['{stage} seit {time}', '{stage} depuis {time}', '{stage} desde {time}', '{stage} da {time}'],
+  'Logged in': ['Angemeldet', 'Session de', 'Sesión de', 'Sessione di'],
+  'somebody else': ['jemand anderes', 'quelqu’un d’autre', 'otra persona', 'qualcun altro'],
+
+  // The messages and hints of errors.
+  'the server does not answer': [
+    'der Server antwortet nicht',
+    'le serveur ne répond pas',
+    'el servidor no responde',
+    'il server non risponde',
+  ],
+  'the name or password is wrong, or this account may not use the web UI': [
+    'Name oder Passwort ist falsch, oder dieses Konto darf die Seite nicht benutzen',
+    'le nom ou le mot de passe est faux, ou ce compte n’a pas accès à cette page',
+    'el nombre o la contraseña no son correctos, o esta cuenta no puede usar la página',
+    'il nome o la password sono errati, oppure questo account non può usare la pagina',
+  ],
+  'this password must be changed first': [
+    'dieses Passwort muss zuerst geändert werden',
+    'ce mot de passe doit d’abord être changé',
+    'primero hay que cambiar esta contraseña',
+    'questa password va prima cambiata',
+  ],
+  'log in at a PC, and choose a new password there': [
+    'melden Sie sich an einem PC an, und wählen Sie dort ein neues Passwort',
+    'connectez-vous sur un poste, et choisissez-y un nouveau mot de passe',
+    'inicie sesión en un equipo y elija allí una contraseña nueva',
+    'acceda a un PC e scelga lì una nuova password',
+  ],
+  'you must log in to do this': [
+    'dafür müssen Sie sich anmelden',
+    'vous devez vous connecter pour cela',
+    'para esto debe iniciar sesión',
+    'per farlo deve accedere',
+  ],
+  "the server's disk is full or read-only": [
+    'die Festplatte des Servers ist voll oder schreibgeschützt',
+    'le disque du serveur est plein ou en lecture seule',
+    'el disco del servidor está lleno o es de solo lectura',
+    'il disco del server è pieno o in sola lettura',
+  ],
+} as const;
+
+export const t = translator(texts);

@@ -1,0 +1,115 @@
+// Tests what a teacher does with whole rooms, in Chromium and the real API. With FARM_SCREENSHOTS=DIR it saves a
+// picture of each state.
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Page } from 'playwright-core';
+import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
+import { dragTo, expectNotice, openBrowser, type PageBrowser, picture, tile } from '../../support/browser.ts';
+import { hashPassword } from '../../support/crypt.ts';
+import { type SimulatedRoom, simulateRoom } from '../../support/simulated-room.ts';
+import { inside } from '../support/namespaces.ts';
+
+vi.setConfig({ testTimeout: 180_000 });
+
+const password = 'chalk';
+const hash = hashPassword(password);
+const settings = `  p1: { uid: 2001, class: 7a, full_name: Nia Okafor }
+  p2: { uid: 2002, class: 7a, full_name: Erik Lund }
+  p3: { uid: 2003, class: 7a, full_name: Žofie Öztürk }
+  q1: { uid: 2101, class: 9c }
+  bhart: { uid: 1002, teaches: [7a], password: "${hash}" }
+  cwolf: { uid: 1003, teaches: [9c], password: "${hash}" }
+groups:
+  class-7a: { gid: 70000, class: 7a }
+  class-9c: { gid: 70001, class: 9c }`;
+const soon = { timeout: 60_000 };
+const laptop = { viewport: { width: 1366, height: 900 }, reducedMotion: 'reduce' } as const;
+
+let room: SimulatedRoom;
+let browser: PageBrowser;
+/** The page of bhart, who sits at n8 in the room `lab`. n1 to n4 are in `art`, where cwolf's class works. */
+let page: Page;
+
+const shownPcs = (on: Page): Promise<string[]> => on.locator('.tile b').allTextContents();
+const poweredOff = () => room.agents.lines.flatMap(({ event, node }) => (event === 'poweroff' ? node : []));
+const button = (name: string, on = page) => on.getByRole('button', { name, exact: true });
+
+async function logIn(user: string): Promise<Page> {
+  const opened = await browser.open(browser.origin, laptop);
+  await opened.locator('[name=user]').fill(user);
+  await opened.locator('[name=password]').fill(password);
+  await opened.keyboard.press('Enter');
+  await opened.locator('.classes').waitFor();
+  return opened;
+}
+
+async function post(path: string, data: object, on = page): Promise<string> {
+  const response = await on.request.post(`${browser.origin}/api/v1${path}`, { data });
+  return response.ok() ? 'ok' : (await response.json()).error.code;
+}
+
+beforeAll(async () => {
+  room = await simulateRoom({ nodes: 8, jobsEach: 0, settings, roomOf: (id) => (id <= 4 ? 'art' : 'lab') });
+  writeFileSync(join(room.directory, 'room.txt'), 'n1 n2 . n5 n6\nn3 n4 . n7 n8\n');
+  for (const [node, uid] of Object.entries({ n1: 2101, n5: 2001, n6: 2002, n8: 1002 }))
+    room.change({ node, people: [uid] });
+  browser = await openBrowser(room.directory);
+});
+
+afterEach(() => expect(browser.faults).toEqual([]));
+
+afterAll(async () => {
+  await browser?.close();
+  await room?.end();
+});
+
+it('shows an administrator all rooms, and saves the plan of one in its own section', async () => {
+  const admin = await browser.open(browser.link, laptop);
+  await tile(admin, 'n8', 'bhart').waitFor();
+  expect(await shownPcs(admin)).toHaveLength(8);
+  await picture(admin, 'rooms-admin');
+  await admin.getByLabel('Room', { exact: true }).selectOption('lab');
+  await button('Arrange', admin).click();
+  await dragTo(tile(admin, 'n5'), tile(admin, 'n8'));
+  await expectNotice(admin, 'saved');
+  expect(readFileSync(join(room.directory, 'room.txt'), 'utf8')).toBe('[art]\nn1  n2\nn3  n4\n[lab]\nn8  n6\nn7  n5\n');
+  await admin.close();
+});
+
+it('opens on the room in which the teacher sits', async () => {
+  page = await logIn('bhart');
+  await expect.poll(() => shownPcs(page), soon).toEqual(['n5', 'n6', 'n7', 'n8']);
+  await picture(page, 'rooms-teacher');
+  const fromPc = ['-s', '--interface', '10.11.0.11', 'http://10.11.0.1/api/v1/session'];
+  expect(await inside(room.space, 'curl', fromPc)).toContain('"machine":"n2"');
+});
+
+it("does not shut down another class's room unasked", async () => {
+  expect(await post('/rooms/art/power', { order: 'shutdown' })).toBe('room.in-use');
+  expect(await post('/rooms/attic/power', { order: 'on' })).toBe('room.unknown');
+  expect(poweredOff()).toEqual([]);
+});
+
+it('shuts down the PCs of her room that are not in use', async () => {
+  await button('Shut all down').click();
+  await page.getByText('Unsaved work is lost at: n[5-6]').waitFor();
+  await picture(page, 'rooms-shut-down');
+  await button('Only those not in use').click();
+  await expectNotice(page, 'The order went to 1 PC.');
+  await expect.poll(() => poweredOff(), soon).toEqual(['n7']);
+});
+
+it.each([
+  ['de_DE', 'Alle einschalten'],
+  ['fr_CH', 'Tout allumer'],
+  ['es_MX', 'Encender todos'],
+  ['it_IT', 'Accendi tutti'],
+])('speaks the language of an image with %s', async (locale, label) => {
+  const settingsDirectory = join(room.directory, 'images/debian-13/current/root/etc');
+  mkdirSync(settingsDirectory, { recursive: true });
+  writeFileSync(join(settingsDirectory, 'locale.conf'), `LANG=${locale}.UTF-8\n`);
+  await page.reload();
+  await button(label).waitFor();
+  expect(await page.locator('html').getAttribute('lang')).toBe(locale.slice(0, 2));
+  await picture(page, `rooms-${locale}`);
+});
