@@ -36,7 +36,13 @@ const order = [
 const entryPoints = ['cli/main.ts', 'host/workers/worker.ts', 'server/nfs-process.ts'];
 
 /** A feature imports no other, except those that it needs. @type {Record<string, string[]>} */
-const neededFeatures = { sealed: ['sssd'], slurm: ['sssd'], standby: ['backup'], ha: ['standby', 'backup'] };
+const neededFeatures = {
+  offline: ['school'],
+  sealed: ['sssd'],
+  slurm: ['sssd'],
+  standby: ['backup'],
+  ha: ['standby', 'backup'],
+};
 
 export const layers = defineRule({
   query: ast('JS_MODULE_SOURCE'),

@@ -7,6 +7,7 @@ export { hours } from './hours/index.ts';
 export { internet } from './internet/index.ts';
 export { logs } from './logs/index.ts';
 export { nfsd } from './nfsd/index.ts';
+export { offline } from './offline/index.ts';
 export { rollout } from './rollout/index.ts';
 export { school } from './school/index.ts';
 export { sealed } from './sealed/index.ts';

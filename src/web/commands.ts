@@ -1,7 +1,10 @@
 // Runs farm commands for the API as child processes, so they behave as on the command line and never block a service.
 
 import { execFile } from 'node:child_process';
+import * as z from 'zod';
 import { FarmError } from '../base/errors.ts';
+import { readJson } from '../base/json/read.ts';
+import { parser } from '../base/json/schemas.ts';
 import { KeyedQueue } from '../base/serial-queue.ts';
 import { nodeProgram } from '../host/node-program.ts';
 
@@ -81,19 +84,23 @@ export class Commands {
         if (error?.code === 'ERR_CHILD_PROCESS_STDIO_MAXBUFFER')
           return resolve({ out: `${out}\n... to see the rest, run: farm ${args.join(' ')}\n`, errorText });
         if (child.exitCode !== null && child.exitCode < exitError) return resolve({ out, errorText });
-        const [first = '', ...hints] = errorText.trim().split('\n');
-        const message =
-          first === ''
-            ? `farm ${args[0]} did not finish: ${child.signalCode ?? error?.message}`
-            : first.replace(/^farm: /, '');
-        reject(
-          new FarmError(
-            'page.refused',
-            message,
-            hints.length === 0 ? undefined : hints.map((line) => line.trim()).join('\n'),
-          ),
-        );
+        reject(refusalOf(errorText, `farm ${args[0]} did not finish: ${child.signalCode ?? error?.message}`));
       });
     });
   }
+}
+
+const readFailure = parser(() => z.object({ error: z.object({ message: z.string(), hint: z.string().optional() }) }));
+
+/** A command with `--json` prints its error as the last line, in JSON. */
+function refusalOf(errorText: string, withoutText: string): FarmError {
+  const lines = errorText.trim().split('\n');
+  const last = lines.at(-1) ?? '';
+  if (last.startsWith('{"error":')) {
+    const { message, hint } = readJson(last, readFailure).error;
+    return new FarmError('page.refused', message, hint);
+  }
+  const [first = '', ...hints] = lines;
+  const hint = hints.length === 0 ? undefined : hints.map((line) => line.trim()).join('\n');
+  return new FarmError('page.refused', first === '' ? withoutText : first.replace(/^farm: /, ''), hint);
 }

@@ -1,8 +1,11 @@
 // Simulates a farm's agents in the namespace of simulated-room.ts, with real reports and links but fake loads and jobs.
 // Arguments: farm directory, jobs per node. Each stdin line updates a node: {"node": "n1", "isSilent": true}.
 import './features.ts';
+import { once } from 'node:events';
 import { request } from 'node:http';
 import { createInterface } from 'node:readline';
+import { text } from 'node:stream/consumers';
+import { setTimeout as delay } from 'node:timers/promises';
 import { serveJobRequests, servePowerRequests } from '../../src/agent/jobs/server-requests.ts';
 import { FarmError } from '../../src/base/errors.ts';
 import { silentLog } from '../../src/base/log.ts';
@@ -35,18 +38,21 @@ export interface AgentChange {
   readonly image?: string;
   /** In seconds. Default: 60. */
   readonly uptime?: number;
+  /** It applies no state of its room. */
+  readonly isDeaf?: boolean;
   /** The command of the node's jobs. */
   readonly command?: string;
 }
 
 const [directory = '', jobsEach = ''] = process.argv.slice(2);
-const { nodes } = loadFarm(directory);
+const { nodes, classes } = loadFarm(directory);
 const key = nodesKey(readKey(directory));
 const map = {
   addresses: new Map(nodes.map(({ id, address }) => [id, address])),
   ids: new Map(nodes.map(({ id, address }) => [address, id])),
 };
 const changes = new Map<string, AgentChange>();
+const requestCounts = new Map<Node, number>();
 const tell = (event: string, fields: object = {}): void => console.log(JSON.stringify({ event, ...fields }));
 
 function usesOf(name: string): readonly string[] {
@@ -108,6 +114,27 @@ function post(node: Node, report: AgentReport): Promise<void> {
   });
 }
 
+/** Posts as root of the node. Rejects unless the server accepts the request. */
+async function askServer(node: Node, path: string, body: string): Promise<string> {
+  const count = (requestCounts.get(node) ?? 0) + 1;
+  requestCounts.set(node, count);
+  const from = { localAddress: node.address, localPort: 700 + (count % 300) };
+  const call = request({ host: node.network.server, path, method: 'POST', agent: false, ...from });
+  const [answer] = await once(call.end(body), 'response');
+  const answered = await text(answer);
+  if (answer.statusCode !== 200) throw new Error(answered);
+  return answered;
+}
+
+/** Follows a state as /usr/lib/farm/offline/follow.pl does, and takes no time to apply it. */
+async function follow(node: Node, path: string): Promise<never> {
+  for (let stamp = ''; ;) {
+    const answer = await askServer(node, path, stamp).catch(() => undefined); // a test has stopped the server
+    if (answer === undefined || changes.get(node.name)?.isDeaf === true) await delay(1000);
+    else stamp = answer.split('\n', 1)[0] ?? '';
+  }
+}
+
 async function play(node: Node): Promise<() => Promise<void>> {
   const { id, name, network } = node;
   const common = {
@@ -161,6 +188,7 @@ async function play(node: Node): Promise<() => Promise<void>> {
     tell(program, { node: name });
   };
   servePowerRequests(link, goDown, findUses, silentLog);
+  if (classes.length > 0) void follow(node, '/offline/state');
   await report();
   setTimeout(() => setInterval(report, reportIntervalMs), (reportIntervalMs * id) / nodes.length);
   return report;

@@ -1,8 +1,7 @@
 // The requests about roll-outs that commands send to the control socket, and the commands' side of them.
 import * as z from 'zod';
-import { FarmError } from '../../base/errors.ts';
 import { parser } from '../../base/json/schemas.ts';
-import { callServer, parseControlResponse } from '../../config/edit/control-client.ts';
+import { askServer, refuseWithoutServer } from '../../config/edit/control-requests.ts';
 import { Images } from '../../image-store/images.ts';
 import { type Progress, progressOf, progressSchema } from './progress.ts';
 import { imageOf, versionSchema } from './rollout.ts';
@@ -21,35 +20,13 @@ export type RolloutRequest = ReturnType<typeof readRequest>;
 
 const readProgress = parser(() => progressSchema);
 const readProgressList = parser(() => z.array(progressSchema));
-const readRefusal = parser(() => z.object({ code: z.string(), message: z.string(), hint: z.string().optional() }));
-
-/** The status of a response whose JSON is a `FarmError`. */
-export const refusedStatus = 409;
 
 const timeoutMs = 30_000;
+const work = 'carries out roll-outs';
 
-/** Returns undefined if no server runs. Throws `serve.*`, and the server's refusals. */
-async function ask<Value>(
-  directory: string,
-  read: (value: unknown) => Value,
-  body?: string,
-): Promise<Value | undefined> {
-  const response = await callServer(directory, rolloutsPath, timeoutMs, body);
-  if (response === undefined) return undefined;
-  if (response.status === 200) return parseControlResponse(response, read);
-  if (response.status === refusedStatus) {
-    const error = parseControlResponse(response, readRefusal);
-    throw new FarmError(error.code, error.message, error.hint);
-  }
-  throw new FarmError(
-    'serve.answer',
-    `the running farm serve has rejected the request: ${response.text.trim()}`,
-    'the server may be running another version of farm; restart farm serve',
-  );
-}
-
+/** Returns undefined if no server runs. Throws `serve.*`. */
 export function fetchProgress(directory: string): Promise<readonly Progress[] | undefined> {
-  return ask(directory, readProgressList);
+  return askServer(directory, { path: rolloutsPath, read: readProgressList, timeoutMs });
 }
 
 /** Returns what the server has last stored. Throws `rollout.damaged`. */
@@ -60,18 +37,13 @@ export function storedProgress(directory: string): readonly Progress[] {
 
 /** Returns the latest roll-out of each image. Throws `serve.absent`. */
 export async function requireProgress(directory: string): Promise<readonly Progress[]> {
-  return (await fetchProgress(directory)) ?? refuseWithoutServer();
+  return (await fetchProgress(directory)) ?? refuseWithoutServer(work);
 }
 
 /** Throws `serve.absent`, and the server's refusals. */
 export async function sendRequest(directory: string, request: RolloutRequest): Promise<Progress> {
-  return (await ask(directory, readProgress, JSON.stringify(request))) ?? refuseWithoutServer();
-}
-
-function refuseWithoutServer(): never {
-  throw new FarmError(
-    'serve.absent',
-    'farm serve is not running, and it carries out roll-outs',
-    'start it: farm serve',
+  return (
+    (await askServer(directory, { path: rolloutsPath, body: request, read: readProgress, timeoutMs })) ??
+    refuseWithoutServer(work)
   );
 }

@@ -2,12 +2,13 @@
 import { errorMessage, FarmError, systemCode, WireError } from '../../base/errors.ts';
 import { readJson } from '../../base/json/read.ts';
 import type { HttpResponse } from '../../boot/http/responses.ts';
+import { refusedStatus } from '../../config/edit/control-requests.ts';
 import type { Activity, ActivityGroup, FarmStatus } from '../../nodes/machines/status.ts';
 import type { FeatureServer, ServerContext } from '../../server/feature-server.ts';
 import { effectsOn } from './effects.ts';
 import { rolloutFinding } from './findings.ts';
 import { type NodeProgress, type Progress, progressOf } from './progress.ts';
-import { readRequest, refusedStatus, rolloutsPath } from './requests.ts';
+import { readRequest, rolloutsPath } from './requests.ts';
 import { imageOf } from './rollout.ts';
 import { RolloutRunner } from './runner.ts';
 import { check, nodeText, summaryOf } from './text.ts';

@@ -46,6 +46,10 @@ export function formatTime(at: number): string {
   return isToday ? date.toLocaleTimeString(dateLocale()) : date.toLocaleString(dateLocale());
 }
 
+export function formatClock(at: number): string {
+  return new Date(at).toLocaleTimeString(dateLocale(), { timeStyle: 'short' });
+}
+
 export function pluralize(count: number, thing: string): string {
   return `${count} ${thing}${count === 1 ? '' : 's'}`;
 }

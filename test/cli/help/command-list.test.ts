@@ -9,11 +9,11 @@ import { commandNames } from '../../support/commands.ts';
 const help = (...words: readonly string[]): string =>
   execFileSync(process.execPath, [join(top, 'bin/farm'), ...words, '--help'], { encoding: 'utf8' });
 
-it('lists every command for people once, in at most 64 lines of 80 columns', () => {
+it('lists every command for people once, in at most 66 lines of 80 columns', () => {
   const lines = help().trimEnd().split('\n');
   const listed = lines.flatMap((line) => /^ {2}([a-z-]+) {2,}\S/.exec(line)?.[1] ?? []);
   expect(listed.sort()).toEqual([...commandNames.filter((name) => name !== 'nfsd' && name !== 'sssd'), 'help'].sort());
-  expect(lines.length).toBeLessThanOrEqual(64);
+  expect(lines.length).toBeLessThanOrEqual(66);
   expect(lines.filter((line) => line.length > 80)).toEqual([]);
 });
 

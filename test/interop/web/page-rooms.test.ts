@@ -21,7 +21,8 @@ const settings = `  p1: { uid: 2001, class: 7a, full_name: Nia Okafor }
   cwolf: { uid: 1003, teaches: [9c], password: "${hash}" }
 groups:
   class-7a: { gid: 70000, class: 7a }
-  class-9c: { gid: 70001, class: 9c }`;
+  class-9c: { gid: 70001, class: 9c }
+printer: ipp://10.11.0.5/ipp/print`;
 const soon = { timeout: 60_000 };
 const laptop = { viewport: { width: 1366, height: 900 }, reducedMotion: 'reduce' } as const;
 
@@ -97,6 +98,37 @@ it('shuts down the PCs of her room that are not in use', async () => {
   await button('Only those not in use').click();
   await expectNotice(page, 'The order went to 1 PC.');
   await expect.poll(() => poweredOff(), soon).toEqual(['n7']);
+});
+
+it('switches the internet off, and names the PC that has not confirmed it', async () => {
+  const internet = page.getByRole('group', { name: 'Internet' });
+  room.change({ node: 'n6', people: [2002], isDeaf: true });
+  room.change({ node: 'n7', isOff: true });
+  await internet.getByRole('button', { name: 'Off' }).click();
+  await internet.getByText(/Off until .*, by bhart/).waitFor();
+  await page.getByText('Not confirmed by: n6').waitFor();
+  await picture(page, 'rooms-internet-off');
+  room.change({ node: 'n6', people: [2002] });
+  await page.getByText('All running PCs have confirmed').waitFor();
+  await button('Some sites').click();
+  await page.getByLabel('Only these sites').fill('https://www.wikipedia.org/wiki/Oak, wikimedia.org');
+  await picture(page, 'rooms-sites');
+  await button('Apply').click();
+  await internet.getByText('Open: wikipedia.org, wikimedia.org').waitFor();
+});
+
+it("asks before it changes a colleague's switch, or that of another room", async () => {
+  const colleague = await logIn('cwolf');
+  const on = { what: 'internet', on: true };
+  expect(await post('/rooms/lab/switches', on, colleague)).toBe('room.in-use');
+  expect(await post('/rooms/art/switches', { what: 'printing', on: false })).toBe('room.in-use');
+  await colleague.getByLabel('Room', { exact: true }).selectOption('lab');
+  await colleague.getByText('by bhart').waitFor();
+  const asked = colleague.waitForEvent('dialog');
+  await colleague.getByRole('group', { name: 'Internet' }).getByRole('button', { name: 'On' }).click();
+  expect((await asked).message()).toContain('Somebody else may be teaching');
+  await page.getByText('Off until').waitFor({ state: 'detached' });
+  await colleague.close();
 });
 
 it.each([

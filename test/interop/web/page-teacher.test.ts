@@ -103,6 +103,8 @@ describe("a teacher's login in the API", { timeout: 180_000 }, () => {
     const allowed = operations.filter(({ allowsLimitedLogin }) => allowsLimitedLogin).map(({ path }) => path);
     expect(allowed).toEqual([
       '/logout',
+      '/rooms/{name}/switches',
+      '/rooms/{name}/switches',
       '/classes',
       '/classes/{name}/handouts',
       '/classes/{name}/preview',
@@ -150,6 +152,8 @@ describe("a teacher's login in the API", { timeout: 180_000 }, () => {
     expect(new Set(refused.map(({ outcome }) => outcome))).toEqual(new Set(['403 page.forbidden']));
     for (const folder of ['../aruiz', '--help'])
       expect((await call('/classes/class-7a/hand-out', cookie, { folder })).outcome).toBe('409 page.refused');
+    const { value } = await call('/classes/class-7a/hand-out', cookie, { folder: 'Music' });
+    expect(value.error.message).toBe('/home/bhart/Music: there is no such folder');
     expect(readFileSync(join(room.directory, 'farm.yaml'), 'utf8')).toBe(before);
   });
 
@@ -295,6 +299,9 @@ describe('the page of a teacher', { timeout: 180_000 }, () => {
       'Close',
       'Switch all on',
       'Shut all down',
+      'On',
+      'Some sites',
+      'Off',
       'Refresh',
       'Hand out',
     ]);

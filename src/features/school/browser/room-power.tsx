@@ -20,7 +20,7 @@ export function RoomPower({ name, room, session, act }: PanelProps) {
     peopleText(use) === '' || use.people.includes(session.user ?? '') ? [] : machine,
   );
   return (
-    <section class="buttons" aria-label={t('PCs')}>
+    <section class="panel buttons" aria-label={t('PCs')}>
       <h2>{t('PCs')}</h2>
       <button type="button" onClick={() => send(t('Switch all on'), { order: 'on' })}>
         {t('Switch all on')}
