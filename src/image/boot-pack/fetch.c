@@ -16,7 +16,7 @@ enum demand { UNWANTED, WANTED, WANTED_BY_PEER };
 struct fetched fetched;
 static uint8_t *demands;
 static void (*on_piece)(uint32_t piece, const uint8_t *bytes);
-static void (*offer_piece)(uint32_t piece);
+static struct seeder seeder;
 static bool outlasts_server;
 // The error of the last warning, until the server delivers a piece. images/initramfs/trial-watch reads both messages.
 static int warned_error;
@@ -30,7 +30,7 @@ static void take_piece(uint32_t piece, const uint8_t *bytes) {
   if (demand == UNWANTED) return; // it has lost a race, or was a test
   demands[piece] = UNWANTED;
   store_piece(piece, bytes);
-  if (demand == WANTED_BY_PEER) offer_piece(piece);
+  if (demand == WANTED_BY_PEER) seeder.offer(piece);
   on_piece(piece, bytes);
 }
 
@@ -83,15 +83,16 @@ void want(uint32_t piece) {
   if (!is_asked_of_server(piece)) request(piece);
 }
 
-// `offer` is called when the piece has arrived.
-void want_for_peer(uint32_t piece, void (*offer)(uint32_t piece)) {
-  offer_piece = offer;
+void set_seeder(struct seeder given) { seeder = given; }
+
+void want_for_peer(uint32_t piece) {
   want(piece);
   demands[piece] = WANTED_BY_PEER;
 }
 
 // Sends the requests, and handles the next events.
 void run_once(void) {
+  if (seeder.tend != NULL) seeder.tend();
   tend_peers();
   tend_server();
   wait_for_events();

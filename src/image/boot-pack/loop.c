@@ -18,11 +18,18 @@ static int epoll_fd(void) {
 
 static void set_option(int fd, int level, int name, int value) { setsockopt(fd, level, name, &value, sizeof value); }
 
+static void register_events(struct connection *connection, int operation) {
+  struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET, .data.ptr = connection};
+  if (epoll_ctl(epoll_fd(), operation, connection->fd, &event) < 0) fail("epoll_ctl: %m");
+}
+
 void watch(struct connection *connection, int fd, void (*handle)(struct connection *)) {
   *connection = (struct connection){.is_open = true, .fd = fd, .low_water = 1, .handle = handle};
-  struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET, .data.ptr = connection};
-  if (epoll_ctl(epoll_fd(), EPOLL_CTL_ADD, fd, &event) < 0) fail("epoll_ctl: %m");
+  register_events(connection, EPOLL_CTL_ADD);
 }
+
+// The kernel reports that a socket has room only after a write has failed, or after this.
+void wake_when_writable(struct connection *connection) { register_events(connection, EPOLL_CTL_MOD); }
 
 // Until the connection is made, reads and writes only wait. With port 0, the kernel chooses one.
 bool connect_from(struct connection *connection, int port, struct sockaddr_in to, void (*handle)(struct connection *)) {

@@ -27,6 +27,7 @@ enum progress { COMPLETE, WAITING, BROKEN };
 void watch(struct connection *connection, int fd, void (*handle)(struct connection *));
 bool connect_from(struct connection *connection, int port, struct sockaddr_in to, void (*handle)(struct connection *));
 void end_when_silent(const struct connection *connection);
+void wake_when_writable(struct connection *connection);
 void disconnect(struct connection *connection);
 enum progress receive(struct connection *connection, void *bytes, size_t length, size_t *have);
 void wake_for(struct connection *connection, size_t length);

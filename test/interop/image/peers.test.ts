@@ -1,7 +1,7 @@
 // Nodes in network namespaces download or stream a file from farm serve and from each other, with the real farm-pack,
 // compiled with sanitizers. A busy host can make any peer lose a race, so no test demands that a peer has sent all.
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
-import { createHash, randomBytes } from 'node:crypto';
+import { hash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -159,17 +159,17 @@ test('a piece that is damaged on the server does not keep a node waiting for a p
   await peer.end();
 });
 
-/** Limits what a NIC sends to 10 Mbit/s, until the test ends. */
-function slowDown(space: string, nic: string): void {
+/** Limits what a NIC sends, until the test ends. */
+function slowDown(space: string, nic: string, megabits: number): void {
   const tc = (words: string): void => void execFileSync('tc', ['-n', space, 'qdisc', ...words.split(' ')]);
-  tc(`add dev ${nic} root tbf rate 10mbit burst 16k latency 50ms`);
+  tc(`add dev ${nic} root tbf rate ${megabits}mbit burst 16k latency 50ms`);
   onTestFinished(() => tc(`del dev ${nic} root`));
 }
 
 test('a node leaves a peer with 10 Mbit/s for the server', async () => {
   const pack = await newPack(6_000_001);
   await pack.get(1);
-  slowDown(pc(1), 'eth0');
+  slowDown(pc(1), 'eth0', 10);
   await expectVerdict(pack, 'the server is faster');
 });
 
@@ -190,15 +190,38 @@ test('a file that is damaged on the server is refused', async () => {
   expect(processesOf(1)).toEqual([]);
 });
 
+/** Returns the greeting for a file, in hex. */
+function idOf(file: string): string {
+  return hash('blake2b512', readFileSync(`${file}.pieces`)).slice(0, 16);
+}
+
+test('a node sends all pieces in the order of their requests, although others have stopped reading theirs', async () => {
+  const { get, file, bytes } = await newPack();
+  await get(1);
+  slowDown(pc(1), 'eth0', 100);
+  const pieces = Array.from({ length: 40 }, (_, piece) => Buffer.from([0, 0, 0, piece]));
+  const input = Buffer.concat([Buffer.from(idOf(file), 'hex'), ...pieces]);
+  const client = (number: number, then: string): string[] => {
+    const script = /* bash */ 'exec 3<>/dev/tcp/10.11.0.11/614; cat >&3; eval "$0" <&3';
+    return ['netns', 'exec', pc(number), 'bash', '-c', script, then];
+  };
+  for (const number of [2, 3]) {
+    const stuck = spawn('ip', client(number, 'head -c 12; exec sleep 60'));
+    stuck.stdin.end(input);
+    await once(stuck.stdout, 'data');
+  }
+  const replies = pieces.flatMap((word, piece) => [word, bytes.subarray(piece * pieceBytes, (piece + 1) * pieceBytes)]);
+  const expected = Buffer.concat([input.subarray(0, 8), ...replies]);
+  const got = execFileSync('ip', client(4, `timeout 10 head -c ${expected.length}`), { input, maxBuffer: 2 ** 22 });
+  expect(got.equals(expected)).toBe(true);
+});
+
 test('a node serves its file without privileges, and ends a connection that asks for anything else', async () => {
   const { get, file, bytes } = await newPack();
   await get(1);
   const [pid] = processesOf(1);
   expect(readFileSync(`/proc/${pid}/status`, 'utf8')).toMatch(/^Uid:(\t65534){4}$/m);
-  const id = createHash('blake2b512')
-    .update(readFileSync(`${file}.pieces`))
-    .digest('hex')
-    .slice(0, 16);
+  const id = idOf(file);
   /** Returns the reply up to its end, or to the length of a greeting and a piece. */
   const ask = (hex: string): Buffer => {
     const script = /* bash */ 'exec 3<>/dev/tcp/10.11.0.11/614; cat >&3; head -c "$0" <&3 2>/dev/null || true';
