@@ -25,6 +25,8 @@
 #define ALLOWANCE_FACTOR 8
 // A piece takes about this long on a gigabit link. A faster network must not make a usual PC look slow.
 #define MIN_TYPICAL_US MS
+// A piece takes this long on a link of 20 Mbit/s. If even the quickest has taken longer, it has waited somewhere.
+#define MAX_QUICKEST_US (25 * MS)
 // A peer has lost when it takes this many times as long as the server. A node's own slow link or CPU delays both.
 #define CLEAR_FACTOR 3
 // A race that has lasted through an outage of the server ends this long after the server's reply.
@@ -71,6 +73,9 @@ static in_addr_t own_address;
 static int64_t listed_us;
 // About a third of the replies are quicker than this.
 static int64_t typical_us = 2 * MS;
+// The shortest time in which a piece has come, which is about what it needs on this network's ports; 0 at first.
+static int64_t quickest_us;
+static int peer_count;
 // The race with the server. There is only one at a time, so that a room cannot flood a server that is slow already.
 static struct race {
   struct peer *peer;
@@ -91,7 +96,10 @@ static uint64_t score(uint32_t piece, in_addr_t address) {
 
 static int64_t allowance_us(void) { return ALLOWANCE_FACTOR * typical_us; }
 
+static void note_quickest(int64_t latency_us) { quickest_us = MIN(quickest_us ?: MAX_QUICKEST_US, latency_us); }
+
 static void note_latency(int64_t latency_us) {
+  note_quickest(latency_us);
   typical_us += latency_us > typical_us ? typical_us / 32 + 1 : -typical_us / 16;
   typical_us = MAX(typical_us, MIN_TYPICAL_US);
 }
@@ -219,6 +227,7 @@ static void take_group(const struct group *group) {
   if (listed_us == 0) listed_us = now_us();
   if (group != NULL) {
     own_address = group->own_address;
+    peer_count = group->count;
     EACH_PEER(peer) {
       bool is_listed = peer->address == 0;
       for (int i = 0; i < group->count; i++) is_listed |= group->addresses[i] == peer->address;
@@ -284,6 +293,7 @@ bool ask_peer(uint32_t piece) {
 }
 
 void note_piece_from_server(uint32_t piece) {
+  note_quickest(server_latency_us());
   if (race.peer == NULL || piece != race.piece || race.end_us != 0) return;
   int64_t now = now_us();
   bool is_owed = request_for(&race.peer->exchange, piece) != NULL;
@@ -298,7 +308,8 @@ static void end_race(void) {
 
 static void watch_lateness(struct peer *peer) {
   const struct exchange *exchange = &peer->exchange;
-  int64_t limit_us = PATIENCE_US + allowance_us() + 2 * server_latency_us();
+  // A good owner may first have to send two pieces to each other node.
+  int64_t limit_us = PATIENCE_US + allowance_us() + 2 * server_latency_us() + 2 * peer_count * quickest_us;
   // A node that others wait for turns to the server sooner, or they would blame it for this peer's delay.
   for (int i = 0; i < exchange->count; i++) {
     const struct request *request = &exchange->requests[i];
