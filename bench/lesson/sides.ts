@@ -103,9 +103,7 @@ async function streamSide(parts: Parts): Promise<LessonSide> {
       if (source === undefined || overlay === undefined) throw new Error(`farm.root is ${rootOf(menu)}`);
       const url = new URL(source);
       const device = new StreamDevice(pc, url, await pc.fetchPieceList(url), squashfs);
-      // The overlay has the real agent, and cannot be scaled down. So only that fraction of the PCs fetches it.
-      if (parts.network.pcs.indexOf(pc.host) % parts.scale === 0)
-        await withHttp(pc.host, pc.signal, (http) => http.discard(overlay));
+      await withHttp(pc.host, pc.signal, (http) => http.discardScaled(new URL(`${overlay}.gz`), parts.scale));
       return readingFrom(device);
     },
   };

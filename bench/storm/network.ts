@@ -117,17 +117,22 @@ export class Network {
     await namespace.batch('ip', [
       `address add ${address}/${prefix} dev ${nic}`,
       'link set lo up',
-      `link set ${nic} up`,
+      // A bucket splits a larger packet into frames, and a timer for each would cost more CPU time than all else.
+      `link set ${nic} up gso_max_segs ${this.burstFrames()}`,
     ]);
     await namespace.batch('tc', [
       `qdisc add dev ${nic} root handle 1: ${this.tokenBucket()} limit ${1000 * frameBytes}`,
     ]);
   }
 
-  /** The bucket holds a millisecond of the port, or a few frames. */
+  /** The frames of a millisecond of the port, and at least a few. */
+  private burstFrames(bitsPerSecond = this.bitsPerSecond): number {
+    return Math.max(3, Math.round(bitsPerSecond / 8 / 1000 / frameBytes));
+  }
+
+  /** The extra frame allows for the rounding of tc. */
   private tokenBucket(bitsPerSecond = this.bitsPerSecond): string {
-    const burstBytes = Math.max(3 * frameBytes, Math.round(bitsPerSecond / 8 / 1000));
-    return `tbf rate ${Math.round(bitsPerSecond)}bit burst ${burstBytes}`;
+    return `tbf rate ${Math.round(bitsPerSecond)}bit burst ${(this.burstFrames(bitsPerSecond) + 1) * frameBytes}`;
   }
 }
 
