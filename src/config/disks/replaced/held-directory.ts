@@ -75,14 +75,17 @@ export class HeldDirectory {
     );
   }
 
-  /** A disk that fails to answer leaves things as they were. */
+  /** A disk that fails to answer leaves things as they were, and so does a `close` during the look. */
   async isInPlace(): Promise<boolean> {
+    const { fd } = this;
+    let found: BigIntStats | undefined;
     try {
-      return this.note(await stat(this.path, { bigint: true }));
+      found = await stat(this.path, { bigint: true });
     } catch (error) {
       if (systemCode(error) === undefined) throw error;
-      return hasCode(error, absentCodes) ? this.note(undefined) : this.replacement === undefined;
+      if (!hasCode(error, absentCodes)) return this.replacement === undefined;
     }
+    return this.fd === fd ? this.note(found) : this.replacement === undefined;
   }
 
   private note(found: BigIntStats | undefined): boolean {
