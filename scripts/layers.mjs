@@ -38,6 +38,7 @@ const entryPoints = ['cli/main.ts', 'host/workers/worker.ts', 'server/nfs-proces
 /** A feature imports no other, except those that it needs. @type {Record<string, string[]>} */
 const neededFeatures = {
   offline: ['school'],
+  exams: ['offline', 'school'],
   sealed: ['sssd'],
   slurm: ['sssd'],
   standby: ['backup'],

@@ -165,6 +165,8 @@ export interface Farm extends PlainFields {
     readonly syncsCalls?: boolean;
     /** The shared paths that the kernel's nfsd serves, and farm's own server therefore must not. */
     readonly nfsdPaths?: readonly string[];
+    /** Shared paths that are in no profile, and that a feature's program mounts when it needs them. */
+    readonly extraPaths?: readonly SharedPath[];
   };
   /** Upload quota per node; undefined disables uploads. */
   readonly upload:

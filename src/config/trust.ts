@@ -37,5 +37,6 @@ export function mountable(
   { shared }: Pick<Profile, 'shared'>,
   farm: Pick<Farm, 'trust' | 'nfs'>,
 ): readonly SharedPath[] {
-  return [...shared.filter(({ path }) => !nfsdPaths(farm).includes(path)), ...trustOf(farm).commonPaths];
+  const ofProfile = shared.filter(({ path }) => !nfsdPaths(farm).includes(path));
+  return [...ofProfile, ...trustOf(farm).commonPaths, ...(farm.nfs.extraPaths ?? [])];
 }

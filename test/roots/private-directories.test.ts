@@ -19,6 +19,7 @@ import { ipv4 } from '../../src/base/addresses.ts';
 import { whenReady } from '../../src/base/disk/waiting-call.ts';
 import type { Fields, Log } from '../../src/base/log.ts';
 import { checkpointsPath } from '../../src/cluster/messages/server/jobs.ts';
+import { examsPath } from '../../src/features/exams/settings.ts';
 import { formatMtree } from '../../src/image/formats/mtree.ts';
 import { Images } from '../../src/image-store/images.ts';
 import { LiveFarm } from '../../src/overlays/live.ts';
@@ -142,6 +143,27 @@ describe('the reserve', () => {
     await expect(tree.create(tree.root, 'f', { kind: 'file' }, {})).rejects.toThrow(/remaining space is reserved/);
   });
 });
+
+it(
+  "serves the exams' homes once the farm has a class, with a quota apart from that of /home",
+  needs('root'),
+  async () => {
+    const { directory, live, views, mounted } = openFarm();
+    const school = 'user_quota: 64k\nusers: { ben: { uid: 2001 } }\ngroups: { class-7a: { gid: 70000, class: 7a } }\n';
+    expect(views.sharedOwner(n1, examsPath)).toBeUndefined();
+    writeFileSync(
+      join(directory, 'farm.yaml'),
+      `${yaml('').replace('image: test', 'image: test, shared: [/home]')}${school}`,
+    );
+    await live.reload();
+    for (const path of ['/home', examsPath]) {
+      const tree = await mounted(path);
+      const id = await tree.create(tree.root, 'work', { kind: 'file' }, { uid: 2001 });
+      await tree.write(id, 0, Buffer.alloc(40_000, 1));
+      await expect(tree.write(id, 40_000, Buffer.alloc(40_000, 1))).rejects.toThrow('quota');
+    }
+  },
+);
 
 describe('a file that was removed while a program had it open', () => {
   it('is deleted only when the node reboots', async () => {

@@ -42,7 +42,8 @@ veyon: true
 `;
 
 /** The files of the overlay that the PCs get. */
-const wantedFiles = /^(usr\/lib\/farm\/|etc\/(userdb\/|pam\.d\/(farm-exam|common-(account|session))|security\/))/;
+const wantedFiles =
+  /^(usr\/lib\/farm\/|etc\/(userdb\/|pam\.d\/(farm-exam|lightdm$|common-(account|session-))|security\/))/;
 
 /** Answers on every port that the tests use, and to a datagram with one every 20 ms for a while. */
 const listeners = `

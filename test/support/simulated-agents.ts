@@ -40,6 +40,8 @@ export interface AgentChange {
   readonly uptime?: number;
   /** It applies no state of its room. */
   readonly isDeaf?: boolean;
+  /** The uid of a pupil who logs in for her exam now. */
+  readonly seats?: number;
   /** The command of the node's jobs. */
   readonly command?: string;
 }
@@ -188,7 +190,7 @@ async function play(node: Node): Promise<() => Promise<void>> {
     tell(program, { node: name });
   };
   servePowerRequests(link, goDown, findUses, silentLog);
-  if (classes.length > 0) void follow(node, '/offline/state');
+  if (classes.length > 0) for (const path of ['/offline/state', '/exam/state']) void follow(node, path);
   await report();
   setTimeout(() => setInterval(report, reportIntervalMs), (reportIntervalMs * id) / nodes.length);
   return report;
@@ -201,5 +203,8 @@ for await (const line of createInterface({ input: process.stdin })) {
   const change: AgentChange = JSON.parse(line);
   changes.set(change.node, change);
   await reporters.get(change.node)?.();
+  const node = nodes.find(({ name }) => name === change.node);
+  if (node !== undefined && change.seats !== undefined)
+    void askServer(node, '/exam/seat', String(change.seats)).then((answer) => tell(answer.trim(), { node: node.name }));
 }
 process.exit(0);

@@ -1,5 +1,6 @@
 // Checks the translations of the teacher's page.
 import { expect, it, onTestFinished } from 'vitest';
+import { texts as exams } from '../../src/features/exams/browser/texts.ts';
 import { texts as offline } from '../../src/features/offline/browser/texts.ts';
 import { texts as school } from '../../src/features/school/browser/texts.ts';
 import { texts as core, t } from '../../src/web/browser/texts.ts';
@@ -7,7 +8,7 @@ import { type Catalog, setLanguage, translateMessage } from '../../src/web/brows
 
 const valuesOf = (text: string): string => [...new Set(text.match(/\{\w+\}/g))].sort().join();
 
-it.each<[string, Catalog]>(Object.entries({ core, school, offline }))(
+it.each<[string, Catalog]>(Object.entries({ core, school, offline, exams }))(
   'each text of %s keeps its values',
   (_, catalog) => {
     const wrong = Object.entries(catalog).flatMap(([english, translations]) =>

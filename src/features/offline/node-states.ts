@@ -34,7 +34,7 @@ interface Follower {
 }
 
 /** Behind nginx the port is unknown. That is never so in a sealed farm, and an open one trusts its nodes' users. */
-function refuseUsers(request: HttpRequest): HttpResponse | undefined {
+export function refuseUsers(request: HttpRequest): HttpResponse | undefined {
   return request.port === undefined || isFromRoot(request)
     ? undefined
     : refusal(403, 'only root of a node may ask this');

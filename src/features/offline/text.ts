@@ -6,7 +6,7 @@ import { unconfirmedProblems } from './unconfirmed.ts';
 export const check = 'room switches';
 
 /** Returns the server's local time of day. */
-function clockText(epochMs: number): string {
+export function clockText(epochMs: number): string {
   return new Date(epochMs).toTimeString().slice(0, 5);
 }
 

@@ -34,6 +34,11 @@ export function formatBytes(bytes: number): string {
     : `${(bytes / 2 ** 30).toFixed(1)} GB`;
 }
 
+/** Formats the size of a file, which may be small. */
+export function formatSize(bytes: number): string {
+  return bytes < 2 ** 20 ? `${Math.ceil(bytes / 1024)} KB` : formatBytes(bytes);
+}
+
 export function formatDuration(milliseconds: number): string {
   const seconds = Math.max(0, Math.round(milliseconds / 1000));
   if (seconds < 120) return `${seconds} s`;

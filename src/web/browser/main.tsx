@@ -1,6 +1,7 @@
 // Web UI entry point: token login, live updates and command notifications.
 import { render } from 'preact';
 import { useEffect } from 'preact/hooks';
+import { RoomExams } from '../../features/exams/browser/index.tsx';
 import { RoomSwitches } from '../../features/offline/browser/index.tsx';
 import { RoomPower, usePupils } from '../../features/school/browser/index.tsx';
 import type { Session } from '../schemas.ts';
@@ -13,7 +14,7 @@ import { setLanguage } from './translate.ts';
 import { useRoom } from './use-room.ts';
 import { useSession } from './use-session.ts';
 
-const panels = [RoomPower, RoomSwitches];
+const panels = [RoomPower, RoomSwitches, RoomExams];
 
 function App({ first, errorText }: { readonly first: Session; readonly errorText: string }) {
   const notices = useNotices();

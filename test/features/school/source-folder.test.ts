@@ -53,7 +53,7 @@ it("another user's file is read only if everybody may read it", () => {
   execFileSync('sh', ['-ec', 'chmod -R a+rX task; echo >task/private; chmod 640 task/private'], { cwd: home });
   const { entries, leftOut } = new SourceFolder(fd, ['task'], userInfo().uid + 1).list();
   expect(entries.map(({ path }) => path.join('/'))).toEqual(['data', 'data/answer']);
-  expect(leftOut).toEqual([{ path: ['private'], reason: 'it belongs to somebody else' }]);
+  expect(leftOut).toEqual([{ path: ['private'], reason: 'it belongs to somebody else', hasNoContent: false }]);
 });
 
 it('the listing of a crowded folder is bounded, says so, and has the files above the crowd', () => {

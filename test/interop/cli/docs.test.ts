@@ -23,6 +23,8 @@ const elsewhere: readonly (readonly [RegExp, string])[] = [
   [/^farm image import/, 'needs a root: test/interop/image/image-import.test.ts'],
   [/^farm image update/, 'needs a built image: test/long/upgrade.test.ts'],
   [/^farm rollout start/, 'needs a server and nodes: test/interop/features/rollout/rollout.test.ts'],
+  [/^farm room (internet|show)/, 'needs a server and nodes: test/interop/features/offline/offline.test.ts'],
+  [/^farm exam /, 'needs a server and nodes: test/interop/features/exams/exams.test.ts'],
   [/^farm image kit/, 'needs a built image: test/long/other-roots.test.ts'],
   [/^npm run package/, 'needs the source tree: test/interop/cli/package-deb.test.ts, scripts/test-deb.mjs'],
   [/^(npm run (bench:|test:long)|node bench\/)/, 'needs the source tree: test/interop/reference/benchmarks.test.ts'],

@@ -1,6 +1,7 @@
 // Tests what a teacher does with whole rooms, in Chromium and the real API. With FARM_SCREENSHOTS=DIR it saves a
 // picture of each state.
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
@@ -32,7 +33,10 @@ let browser: PageBrowser;
 let page: Page;
 
 const shownPcs = (on: Page): Promise<string[]> => on.locator('.tile b').allTextContents();
+const home = (path: string): string => join(room.directory, 'shared/home/bhart', path);
 const poweredOff = () => room.agents.lines.flatMap(({ event, node }) => (event === 'poweroff' ? node : []));
+const examRow = (name: string) =>
+  page.getByRole('region', { name: 'Exam' }).getByRole('listitem').filter({ hasText: name });
 const button = (name: string, on = page) => on.getByRole('button', { name, exact: true });
 
 async function logIn(user: string): Promise<Page> {
@@ -54,6 +58,9 @@ beforeAll(async () => {
   writeFileSync(join(room.directory, 'room.txt'), 'n1 n2 . n5 n6\nn3 n4 . n7 n8\n');
   for (const [node, uid] of Object.entries({ n1: 2101, n5: 2001, n6: 2002, n8: 1002 }))
     room.change({ node, people: [uid] });
+  mkdirSync(home('Tests/fractions'), { recursive: true });
+  writeFileSync(home('Tests/fractions/tasks.txt'), '1/2 + 1/3\n');
+  execFileSync('chown', ['-R', '1002:1002', home('')]);
   browser = await openBrowser(room.directory);
 });
 
@@ -128,6 +135,52 @@ it("asks before it changes a colleague's switch, or that of another room", async
   await colleague.getByRole('group', { name: 'Internet' }).getByRole('button', { name: 'On' }).click();
   expect((await asked).message()).toContain('Somebody else may be teaching');
   await page.getByText('Off until').waitFor({ state: 'detached' });
+  await colleague.close();
+});
+
+it('starts an exam for some of the class, and shows who sits where and who has saved nothing', async () => {
+  await button('New exam').click();
+  const dialog = page.getByRole('dialog');
+  await dialog.getByLabel('Folder to hand out').selectOption('Tests/fractions');
+  await dialog.getByText('Each pupil gets: tasks.txt').waitFor();
+  await dialog.getByText('Who writes (3)').click();
+  await dialog.getByLabel('Žofie Öztürk').uncheck();
+  await picture(page, 'exam-start');
+  await button('Start exam').click();
+  await examRow('Nia Okafor').getByText('not logged in').waitFor();
+  room.change({ node: 'n5', people: [2001], seats: 2001 });
+  const exams = join(room.directory, 'shared/var/lib/farm/exams');
+  const answer = join(exams, readdirSync(exams)[0] ?? '', '2001/home/answer.txt');
+  writeFileSync(answer, '5/6\n');
+  await examRow('Nia Okafor')
+    .getByText(/^n5 · saved at .* · until/)
+    .waitFor();
+  await examRow('Erik Lund').getByText('nothing saved').waitFor();
+  expect(await examRow('Žofie').count()).toBe(0);
+  await picture(page, 'exam-running');
+});
+
+it('counts the exam as a use of the spare PCs, and keeps the room from being shut down', async () => {
+  room.change({ node: 'n7' });
+  const { machines } = await (await page.request.get(`${browser.origin}/api/v1/room`)).json();
+  expect([machines.n6.inUse, machines.n2.inUse]).toEqual([expect.stringContaining('has an exam'), undefined]);
+  expect(await post('/rooms/lab/power', { order: 'shutdown', confirmed: true })).toBe('room.exam');
+});
+
+it('ends it for one pupil, and lets a colleague end it for the rest', async () => {
+  await button('End for Nia Okafor').click();
+  await examRow('Nia Okafor').locator('summary').click();
+  const [checksum = ''] = execFileSync('sha256sum', { input: '5/6\n', encoding: 'utf8' }).split(' ');
+  await examRow('Nia Okafor').getByText(checksum).waitFor();
+  expect(readFileSync(home('Collected/class-7a/fractions/p1/home/answer.txt'), 'utf8')).toBe('5/6\n');
+  await picture(page, 'exam-collected');
+  const colleague = await logIn('cwolf');
+  expect(await post('/rooms/lab/exam/end', {}, colleague)).toBe('room.in-use');
+  await colleague.getByLabel('Room', { exact: true }).selectOption('lab');
+  await button('End for all', colleague).click();
+  await button('New exam', colleague).waitFor();
+  await examRow('Erik Lund').locator('summary').waitFor();
+  expect(readdirSync(home('Collected/class-7a/fractions'))).toEqual(['p1', 'p2']);
   await colleague.close();
 });
 

@@ -103,6 +103,10 @@ describe("a teacher's login in the API", { timeout: 180_000 }, () => {
     const allowed = operations.filter(({ allowsLimitedLogin }) => allowsLimitedLogin).map(({ path }) => path);
     expect(allowed).toEqual([
       '/logout',
+      '/rooms/{name}/exam',
+      '/rooms/{name}/exam',
+      '/rooms/{name}/exam/extend',
+      '/rooms/{name}/exam/end',
       '/rooms/{name}/switches',
       '/rooms/{name}/switches',
       '/classes',
@@ -302,6 +306,7 @@ describe('the page of a teacher', { timeout: 180_000 }, () => {
       'On',
       'Some sites',
       'Off',
+      'New exam',
       'Refresh',
       'Hand out',
     ]);

@@ -10,6 +10,7 @@ export const useDescriptions = {
   'foreign-job': 'it runs programs of other nodes',
   'lent-memory': 'other nodes swap to its memory',
   inhibitor: 'a program holds off its shutdown (systemd-inhibit)',
+  exam: 'its room has an exam',
   busy: 'its CPUs are busy',
   unknown: 'it is not known whether it is in use',
 } as const;

@@ -32,20 +32,7 @@ export function Classes({ classes, room, shown, act }: ClassesProps) {
     <section class="classes" aria-label={t('Class')}>
       <h2>
         {t('Class')} {name}
-        {sorted.length > 1 && (
-          <select
-            aria-label={t('Choose a class')}
-            value={group}
-            disabled={isBusy}
-            onChange={({ currentTarget }) => choose(currentTarget.value)}
-          >
-            {sorted.map((each) => (
-              <option key={each.group} value={each.group}>
-                {each.name}
-              </option>
-            ))}
-          </select>
-        )}
+        {sorted.length > 1 && <ClassSelect classes={sorted} chosen={group} choose={choose} isBusy={isBusy} />}
       </h2>
       {pupils.length === 0 && <p class="hint">{t('No pupils.')}</p>}
       {pupils.length > 0 && (
@@ -60,8 +47,33 @@ export function Classes({ classes, room, shown, act }: ClassesProps) {
   );
 }
 
+interface ClassSelectProps {
+  readonly classes: readonly SchoolClassView[];
+  /** The group of a class. */
+  readonly chosen: string;
+  readonly choose: (group: string) => void;
+  readonly isBusy?: boolean;
+}
+
+export function ClassSelect({ classes, chosen, choose, isBusy = false }: ClassSelectProps) {
+  return (
+    <select
+      aria-label={t('Choose a class')}
+      value={chosen}
+      disabled={isBusy}
+      onChange={({ currentTarget }) => choose(currentTarget.value)}
+    >
+      {classes.map(({ group, name }) => (
+        <option key={group} value={group}>
+          {name}
+        </option>
+      ))}
+    </select>
+  );
+}
+
 /** Returns the class that has the most pupils logged in. */
-function classInRoom(classes: readonly SchoolClassView[], { uses }: RoomMaps): SchoolClassView | undefined {
+export function classInRoom(classes: readonly SchoolClassView[], { uses }: RoomMaps): SchoolClassView | undefined {
   const present = new Set([...uses.values()].flatMap(({ people }) => people));
   const counts = classes.map(({ pupils }) => pupils.filter(({ login }) => present.has(login)).length);
   return classes[counts.indexOf(Math.max(...counts))];

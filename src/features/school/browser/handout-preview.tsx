@@ -2,7 +2,7 @@
 
 import { useState } from 'preact/hooks';
 import { ApiError, callApi } from '../../../web/browser/api-client.ts';
-import { formatBytes } from '../../../web/browser/format.ts';
+import { formatSize } from '../../../web/browser/format.ts';
 import { useApi } from '../../../web/browser/use-api.ts';
 import type { Preview } from '../page/schemas.ts';
 import { t } from './texts.ts';
@@ -71,7 +71,7 @@ function Files({ folder, preview }: { readonly folder: string; readonly preview:
         {files.map(({ path, bytes }) => (
           <li key={path}>
             <bdi>{path}</bdi>
-            <span class="hint">{bytes < 2 ** 20 ? `${Math.ceil(bytes / 1024)} KB` : formatBytes(bytes)}</span>
+            <span class="hint">{formatSize(bytes)}</span>
           </li>
         ))}
         {fileCount > files.length && <li>{t('and {count} more', { count: fileCount - files.length })}</li>}

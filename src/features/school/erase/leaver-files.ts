@@ -81,8 +81,9 @@ async function* search(farm: Farm, leavers: readonly Leaver[], action: readonly 
 }
 
 /** Returns the shared paths that exist. Throws `disk.missing`. */
-export function sharedPaths({ directory, profiles }: Farm): readonly string[] {
-  const paths = [...new Set([homesPath, ...profiles.flatMap(({ shared }) => shared.map(({ path }) => path))])];
+export function sharedPaths({ directory, profiles, nfs }: Farm): readonly string[] {
+  const all = [...profiles.flatMap(({ shared }) => shared), ...(nfs.extraPaths ?? [])];
+  const paths = [...new Set([homesPath, ...all.map(({ path }) => path)])];
   requireDisks(
     directory,
     paths.map((path) => sharedDirectory('', path)),

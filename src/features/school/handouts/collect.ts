@@ -84,7 +84,7 @@ function findWork(lesson: Lesson, pupil: UserAccount, path: Components): Work | 
 }
 
 /** Returns the first of `name`, `name-2`, `name-3` and so on that `claim` gets. */
-function claimName(name: string, claim: (name: string) => boolean): string {
+export function claimName(name: string, claim: (name: string) => boolean): string {
   for (let number = 1; ; number++) {
     const numbered = number === 1 ? name : withSuffix(name, `-${number}`);
     if (claim(numbered)) return numbered;

@@ -92,6 +92,14 @@ export class HomeWriter {
     return this.addFilled(path, 0o644, (fd) => writeFileSync(fd, text));
   }
 
+  /** Moves a directory that the caller has completed in the staging directory. Returns false if the name is taken. */
+  addStaged(path: Components, name: string, bytes: number): boolean {
+    return this.add(path, (_, target) => {
+      renameSync(fdPath(this.staging, name), target);
+      return bytes;
+    });
+  }
+
   /** Gives a directory another name in the same parent. Returns false if that name is taken. */
   renameDirectory(path: Components, name: string): boolean {
     const parent = path.slice(0, -1);

@@ -75,7 +75,8 @@ export function previewOf(plan: HandoutPlan): Preview {
   };
 }
 
-function listFolder(source: SourceFolder, shownPath: string, includesHidden: boolean): Listing {
+/** Throws `FarmError` `handout.folder`. */
+export function listFolder(source: SourceFolder, shownPath: string, includesHidden: boolean): Listing {
   try {
     return source.list((name) => !includesHidden && hiddenName.test(name));
   } catch (error) {

@@ -21,6 +21,8 @@ export interface Entry {
 export interface Omission {
   readonly path: Components;
   readonly reason: string;
+  /** True for a symlink, a socket or the like. */
+  readonly hasNoContent?: boolean;
 }
 
 export interface Listing {
@@ -150,7 +152,7 @@ export class SourceFolder {
   private classify(path: Components, stat: BigIntStats | undefined): Entry | Omission {
     if (stat === undefined) return { path, reason: 'deleted meanwhile' };
     const reason = this.refusal(stat);
-    if (reason !== undefined) return { path, reason };
+    if (reason !== undefined) return { path, reason, hasNoContent: !stat.isFile() && !stat.isDirectory() };
     if (!stat.isDirectory()) return { path, isDirectory: false, bytes: copiedBytes(stat.size) };
     return path.length < maxDepth
       ? { path, isDirectory: true, bytes: minChargedBytes }

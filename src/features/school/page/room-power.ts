@@ -1,7 +1,9 @@
 // The API operation with which a teacher switches the PCs of a room on or off.
 import * as z from 'zod';
+import { FarmError } from '../../../base/errors.ts';
 import { nodesIn, roomNamed } from '../../../config/rooms.ts';
 import { isReporting } from '../../../nodes/machines/status.ts';
+import { usesOf } from '../../../nodes/machines/use.ts';
 import { power } from '../../../web/api/machines.ts';
 import { type Operation, postOperation } from '../../../web/api/operation.ts';
 import { powerResultsSchema } from '../../../web/schemas.ts';
@@ -24,10 +26,14 @@ export const roomPowerOperation: Operation = postOperation(
   ({ order, ifIdle = false, confirmed }, call) => {
     const { farm } = call.api.live.published;
     const room = roomNamed(farm, call.name).name;
+    const inRoom = nodesIn(farm, room);
+    const statuses = call.api.status().nodes.filter((node) => inRoom.some(({ name }) => name === node.name));
+    if (order === 'shutdown' && statuses.some((node) => usesOf(node).includes('exam')))
+      throw new FarmError('room.exam', 'this room has an exam', 'end the exam first');
     if (order === 'shutdown') refuseOtherLesson(call, { room, confirmed });
-    const running = new Set(call.api.status().nodes.flatMap((node) => (isReporting(node) ? node.name : [])));
+    const running = new Set(statuses.filter(isReporting).map(({ name }) => name));
     const seats = ownSeats(call);
-    const nodes = nodesIn(farm, room)
+    const nodes = inRoom
       .filter(({ name, profile }) =>
         order === 'on' ? !running.has(name) : running.has(name) && !seats.has(name) && !profile.alwaysOn,
       )

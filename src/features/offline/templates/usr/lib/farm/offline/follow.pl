@@ -8,7 +8,7 @@ require '/usr/lib/farm/accounts.pl';
 # The server answers within 20 s.
 my $timeout_seconds = 25;
 
-# Calls $apply with each new state, and again after it has died. Never returns.
+# Calls $apply with each answer of the server, so at least every 20 s. Never returns.
 sub follow_server {
     my ($path, $apply) = @_;
     local $ENV{PATH} = '/usr/sbin:/usr/bin:/sbin:/bin';
@@ -24,7 +24,6 @@ sub follow_server {
         }
         $outage = '';
         my ($stamp, $text) = split /\n/, $answer, 2;
-        next if $stamp eq $applied && $failure eq '';
         my $error = eval { $apply->(parse_state($text // ''), $text // ''); 1 } ? '' : $@ =~ s/\n.*//sr;
         print STDERR "$error\n" if $error ne '' && $error ne $failure;
         ($applied, $failure) = ($stamp, $error);
