@@ -50,6 +50,7 @@ export const longSmokes = [
   'conflicts/run.mjs',
   'growth/run.mjs',
   'page/run.mjs',
+  'exam/run.mjs',
   'migration/run.mjs',
   'work/run.mjs',
 ].map((name) => smoke(name, 2 * secondsMax));
