@@ -108,6 +108,11 @@ function settingsOf(line: TextLine): Settings {
   return new Settings(pairs.map(([, key = '', quoted, plain = '']) => [key, quoted ?? plain]));
 }
 
+export interface CompletedLine extends ConfLine {
+  /** The settings that stand in the line itself. */
+  readonly written: Settings;
+}
+
 /**
  * Returns the lines that begin with `key`, each with the values of the `key=DEFAULT` lines before it, and the defaults
  * that hold at the end. Slurm itself would not pass on all of them.
@@ -115,12 +120,12 @@ function settingsOf(line: TextLine): Settings {
 export function withDefaults(
   lines: readonly ConfLine[],
   key: string,
-): { readonly lines: readonly ConfLine[]; readonly defaults: Settings } {
-  const completed: ConfLine[] = [];
+): { readonly lines: readonly CompletedLine[]; readonly defaults: Settings } {
+  const completed: CompletedLine[] = [];
   let defaults = new Settings();
   for (const { place, settings } of lines.filter((line) => line.settings.defines(key))) {
     if (settings.get(key)?.toUpperCase() === 'DEFAULT') defaults = defaults.with(settings);
-    else completed.push({ place, settings: defaults.with(settings) });
+    else completed.push({ place, settings: defaults.with(settings), written: settings });
   }
   return { lines: completed, defaults: defaults.without(key) };
 }

@@ -164,7 +164,8 @@ export class Configuration {
 
   /** Throws `batch.unheeded` if slurmctld runs, but some of the administrator's lines have no effect. */
   checkEffect(): void {
-    const unheeded = unheededLines(this.current?.ownLines ?? [], this.errorLines);
+    const { ownLines = [], unheededGres = [] } = this.current ?? {};
+    const unheeded = [...unheededLines(ownLines, this.errorLines), ...unheededGres];
     if (unheeded.length > 0)
       throw new FarmError('batch.unheeded', unheeded.join('; '), 'correct or remove these lines');
   }

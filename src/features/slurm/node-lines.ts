@@ -3,6 +3,7 @@ import type { Hardware } from '../../cluster/messages/server/facts.ts';
 import type { Node } from '../../config/farm.ts';
 import { foldNames } from '../../config/host-range.ts';
 import {
+  type CompletedLine,
   type ConfLine,
   joinLists,
   lineError,
@@ -41,10 +42,10 @@ export function nodeLines(
       ['NodeAddr', node.address],
     ]);
     const wanted = written.get(node.name) ?? defaults;
-    // A login node needs only its addresses. With features, a NodeSet could bring it into a partition.
-    if (!takesJobs(node)) return [node.name, address.with(wanted.only(...listedKeys))];
     const resources = resourcesOf(node, hardwareOfNode(known, node), gpus.get(node.name), wanted);
-    return [node.name, address.with(resources)];
+    // With features, a NodeSet could bring a login node into a partition. It keeps its hardware, since slurmctld aborts
+    // the running jobs of a node whose cores or GPUs change.
+    return [node.name, address.with(takesJobs(node) ? resources : resources.without('Features'))];
   });
   return new Map([...written, ...ofFarm]);
 }
@@ -56,8 +57,8 @@ function withoutAliases({ place, settings }: ConfLine): ConfLine {
   };
 }
 
-/** Splits the lines by node. A node may be in several, whose features add up. */
-function settingsByNode(lines: readonly ConfLine[], queued: ReadonlySet<string>): NodeLines {
+/** Splits the lines by node. A node may be in several, whose features add up, and whose defaults only fill gaps. */
+function settingsByNode(lines: readonly CompletedLine[], queued: ReadonlySet<string>): NodeLines {
   const byNode = new Map<string, Settings>();
   for (const line of lines) {
     const names = listedNames(line, 'NodeName');
@@ -73,7 +74,7 @@ function settingsByNode(lines: readonly ConfLine[], queued: ReadonlySet<string>)
       const before = byNode.get(name) ?? new Settings();
       const features = joinLists(before.get('Features'), line.settings.get('Features'));
       const ofNode = lists.map(([key, list]): Setting => [key, list[index] ?? '']);
-      const merged = before.with([...line.settings, ['NodeName', name], ...ofNode]);
+      const merged = before.with([...line.settings, ...before, ...line.written, ['NodeName', name], ...ofNode]);
       byNode.set(name, features === '' ? merged : merged.with([['Features', features]]));
     }
   }

@@ -1,5 +1,6 @@
 // Reads the administrator's files in batch/conf, within limits that their parser can bear.
 import { join } from 'node:path';
+import { withPlainLineEnds, withPlainSpacing } from '../../base/files/plain-spacing.ts';
 import { beyondLimit, refuseLongLines } from '../../base/files/read-input.ts';
 import type { Files } from './slurm-conf.ts';
 import { readFiles } from './sync-files.ts';
@@ -12,7 +13,11 @@ const maxNames = 1_000_000;
 
 /** Throws `file.too-large`. */
 export function readOwnFiles(directory: string): Files {
-  const files = readFiles(directory);
+  const files = new Map(
+    readFiles(directory)
+      .entries()
+      .map(([name, text]) => [name, plainText(name, text)]),
+  );
   const all = [...files.values()].join('\n');
   if (all.length > maxCharacters.all)
     throw beyondLimit(`the files in ${directory} have more than ${maxCharacters.all} characters`);
@@ -20,6 +25,12 @@ export function readOwnFiles(directory: string): Files {
     refuseLongLines(text.replace(/\\[ \t\r]*\n/g, ''), join(directory, name), maxCharacters.line);
   if (namesIn(all) > maxNames) throw beyondLimit(`the ranges in ${directory} stand for more than ${maxNames} names`);
   return files;
+}
+
+/** Takes out what other systems' editors leave. slurmd would exit on such a file, and Linux could not run such a script. */
+function plainText(name: string, text: string): string {
+  const unmarked = text.replace(/^\ufeff/, '');
+  return name.endsWith('.conf') ? withPlainSpacing(unmarked) : withPlainLineEnds(unmarked);
 }
 
 /** Counts without expanding, and takes all that looks like `rack[1-2]n[01-04,9]` for a range. */

@@ -2,7 +2,7 @@
 import { type Farm, type Node, serverName } from '../../config/farm.ts';
 import { foldNames } from '../../config/host-range.ts';
 import { type ConfLine, confLines, joinLists, lineError, type Setting, Settings } from './conf-lines.ts';
-import { gpusByNode } from './gres.ts';
+import { checkGresLine, gpusByNode, unheededGresLines } from './gres.ts';
 import type { KnownHardware } from './known-hardware.ts';
 import { type NodeLines, nodeLines } from './node-lines.ts';
 import { partitionLines } from './partition-lines.ts';
@@ -37,6 +37,8 @@ export interface SlurmConfiguration {
   readonly files: Files;
   /** The administrator's lines that went into slurm.conf and cgroup.conf. */
   readonly ownLines: readonly ConfLine[];
+  /** A message for each line of gres.conf that has no effect. */
+  readonly unheededGres: readonly string[];
 }
 
 /** `nodes` are those in the queue, and `own` the files of batch/conf/. Throws `batch.conf`. */
@@ -50,8 +52,10 @@ export function slurmConfiguration(
   const cgroupLines = confLines(own, 'cgroup.conf');
   const general = lines.filter(({ settings }) => !settings.defines('NodeName', 'NodeSet', 'PartitionName'));
   for (const line of general) checkFixedKeys(farm, line);
+  const gresLines = confLines(own, 'gres.conf');
+  for (const line of gresLines) checkGresLine(line);
   const names = nodes.map(({ name }) => name);
-  const ofNodes = nodeLines(nodes, known, gpusByNode(confLines(own, 'gres.conf'), names), lines);
+  const ofNodes = nodeLines(nodes, known, gpusByNode(gresLines, names), lines);
   const gresTypes = gresTypesOf(ofNodes);
   const ofCluster = combined(
     [
@@ -74,7 +78,7 @@ export function slurmConfiguration(
     file('slurm.conf', [...ofCluster, ...ofNodes.values(), ...partitionLines(nodes, ofNodes, lines, values)]),
     file('cgroup.conf', ofCgroups),
   ]);
-  return { files, ownLines: [...lines, ...cgroupLines] };
+  return { files, ownLines: [...lines, ...cgroupLines], unheededGres: unheededGresLines(gresLines, ofNodes) };
 }
 
 function file(name: string, lines: readonly Settings[]): [name: string, text: string] {

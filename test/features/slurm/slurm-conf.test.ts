@@ -1,5 +1,8 @@
 // Tests the Slurm, image, node and systemd configuration generated from `batch`.
 
+import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { hardwareOf } from '../../../src/agent/machine/hardware.ts';
 import { builtinOverlays } from '../../../src/cli/package.ts';
@@ -7,6 +10,7 @@ import { parseFarm } from '../../../src/config/config.ts';
 import { accountClashes } from '../../../src/features/slurm/accounts.ts';
 import { confLines } from '../../../src/features/slurm/conf-lines.ts';
 import { batchFirewallFindings, sshRuleFinding } from '../../../src/features/slurm/doctor.ts';
+import { readOwnFiles } from '../../../src/features/slurm/own-files.ts';
 import { withSlurm } from '../../../src/features/slurm/recipe.ts';
 import { slurmConfiguration } from '../../../src/features/slurm/slurm-conf.ts';
 import { blame, unheededLines } from '../../../src/features/slurm/unheeded-lines.ts';
@@ -171,18 +175,58 @@ describe('slurm.conf', () => {
     expect(linesOf(/Devices/, '', { files, read: 'cgroup.conf' })).toEqual(['ConstrainDevices=yes']);
   });
 
+  it("lets no default undo a value of a node's earlier line", () => {
+    const own = 'NodeName=DEFAULT Weight=1\nNodeName=n1 Weight=10\nNodeName=n[1-2] Features=quiet';
+    expect(linesOf(/^NodeName=n[12] /, own).map((line) => /Weight=\d+/.exec(line)?.[0])).toEqual([
+      'Weight=10',
+      'Weight=1',
+    ]);
+  });
+
+  it.each([
+    ['NodeName=n1 Name=gpu File=/dev/nvidia0 Typ=a', 'gres.conf:1: Slurm knows no key Typ'],
+    ['Name=gpu NodeName=n1 File=/dev/nvidia0', 'gres.conf:1: Slurm knows no key NodeName'],
+    ['AutoDetect=off\nGresTypes=gpu', 'gres.conf:2: expected one of NodeName'],
+    ['Name=gpu Count=3 File=/dev/nvidia[0-1]', 'Count is 3, but File names 2'],
+  ])('refuses %j in gres.conf, on which slurmd would exit', (gres, error) => {
+    expect(() => linesOf(/./, '', { files: { 'gres.conf': gres } })).toThrow(error);
+  });
+
+  it.each([
+    ['NodeName=n1 Name=gpu Count=2', ['gres.conf:1: a GPU needs its device']],
+    ['NodeName=n[1,7] Name=gpu File=/dev/nvidia0', ['gres.conf:1: these nodes are not in the queue: n7']],
+    ['Name=gpu Files=/dev/nvidia0\nName=shard Count=8', ['gres.conf:2: the nodes also need Gres=shard:COUNT']],
+    ['AutoDetect=nvml\nNodeName=n2 Name=mps Count=100', []],
+  ])('says of %j in gres.conf: %j', (gres, messages) => {
+    const farm = farmWith('batch: slurm');
+    const own = new Map(Object.entries({ 'gres.conf': gres, 'slurm.conf': 'NodeName=n2 Gres=mps:100' }));
+    expect(slurmConfiguration(farm, farm.nodes, known, own).unheededGres).toEqual(
+      messages.map((message) => expect.stringContaining(message)),
+    );
+  });
+
+  it('passes files on without the marks, line ends and spaces of other editors', () => {
+    using directory = mkdtempDisposableSync(join(tmpdir(), 'farm-conf-'));
+    writeFileSync(join(directory.path, 'gres.conf'), '\ufeffName=gpu\u00a0File=/dev/nvidia0\r\n');
+    writeFileSync(join(directory.path, 'prolog.sh'), '\ufeff#!/bin/sh\r\necho "a\u00a0b"\r\n');
+    expect([...readOwnFiles(directory.path).values()]).toEqual([
+      'Name=gpu File=/dev/nvidia0\n',
+      '#!/bin/sh\necho "a\u00a0b"\n',
+    ]);
+  });
+
   it('enables power saving if set in farm.yaml', () => {
     expect(linesOf(/^SuspendTime=/, '', { batch: 'batch: { queue: slurm, sleep_after: 30m }' })).toEqual([
       'SuspendTime=1800',
     ]);
   });
 
-  it('keeps a login node awake, and out of every partition', () => {
+  it('keeps a login node awake, out of every partition, and with the cores that its last jobs run on', () => {
     const asked = { batch: 'batch: { queue: slurm, sleep_after: 30m }', profileOfN2: 'login' };
     const own = 'SuspendExcNodes=n3\nNodeSet=s Nodes=ALL\nPartitionName=p Nodes=all';
     expect(linesOf(/^(SuspendExc|NodeName=n2|NodeSet|Partition)/, own, asked)).toEqual([
       'SuspendExcNodes=n3,n2',
-      'NodeName=n2 NodeAddr=10.11.0.12',
+      'NodeName=n2 NodeAddr=10.11.0.12 Sockets=1 CoresPerSocket=2 ThreadsPerCore=1 RealMemory=4000 MemSpecLimit=592',
       'NodeSet=s Nodes=n[1,3]',
       'PartitionName=all Nodes=n[1,3] Default=YES',
       'PartitionName=gpu Nodes=n1',
