@@ -5,12 +5,21 @@ import * as z from 'zod';
 const types = ['boolean', 'error', 'multiselect', 'note', 'password', 'seen', 'select', 'string', 'text', 'title'];
 const format = 'PACKAGE QUESTION TYPE ANSWER';
 
-export const debconfSchema = z.string(`expected |, and below it lines of ${format}`).superRefine((text, context) => {
-  for (const line of text.replace(/\\\r?\n/g, ' ').split('\n')) {
-    const message = lineProblem(line.trim());
-    if (message !== undefined) context.addIssue({ code: 'custom', message });
-  }
-});
+export const debconfSchema = z
+  .string(`expected |, and below it lines of ${format}`)
+  .overwrite(withoutPadding)
+  .superRefine((text, context) => {
+    for (const line of text.split('\n')) {
+      const message = lineProblem(line);
+      if (message !== undefined) context.addIssue({ code: 'custom', message });
+    }
+  });
+
+/** Joins continued lines, and drops the spaces around each answer. debconf would keep them, and ` true` is not true. */
+function withoutPadding(text: string): string {
+  const lines = text.replace(/\\\r?\n/g, '').split('\n');
+  return lines.map((line) => line.trim().replace(/^(\S+)\s+(\S+)\s+(\S+)\s+/, '$1 $2 $3 ')).join('\n');
+}
 
 /** The message quotes no answer, which may be a password. */
 function lineProblem(line: string): string | undefined {

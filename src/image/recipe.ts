@@ -12,6 +12,7 @@ import { printable } from '../base/printable.ts';
 import { describeZodIssue, didYouMean, toValidationIssues, type ValidationIssue } from '../base/validation-errors.ts';
 import { type Checked, readYaml } from '../base/yaml/file.ts';
 import { withYamlSpacing } from '../base/yaml/spacing.ts';
+import { pinIssues } from './apt/preferences.ts';
 import { aptFileWarnings } from './apt/recipe-settings.ts';
 import { debconfSchema } from './debconf.ts';
 import { type ModuleChoice, type ModuleClassName, moduleClasses } from './formats/modules.ts';
@@ -77,8 +78,8 @@ const modeSchema = z
 const fileSchema = z.union(
   [
     z.strictObject({ link: z.string().min(1) }),
-    z.strictObject({ content: z.string(), mode: modeSchema.default('0644') }),
-    z.strictObject({ source: z.string().min(1), mode: modeSchema.default('0644') }),
+    z.strictObject({ content: z.string(), mode: modeSchema.optional() }),
+    z.strictObject({ source: z.string().min(1), mode: modeSchema.optional() }),
   ],
   'expected one of: link: TARGET; content: TEXT; source: FILE beside the recipe; the last two may have a mode in quotes, such as "0755"',
 );
@@ -323,7 +324,7 @@ function readKeys(text: string, path: string, derivedPaths: readonly string[]): 
       below === undefined
         ? (own as Keys)
         : mergeRecipes(readKeys(below.text, below.path, [...derivedPaths, path]), own);
-    const errors = keys.base === 'busybox' ? validateBusyboxRecipe(keys) : [];
+    const errors = [...pinIssues(own.files), ...(keys.base === 'busybox' ? validateBusyboxRecipe(keys) : [])];
     return errors.length > 0 ? { issues: errors } : { data: keys };
   });
   if (yaml.kind === 'data') return yaml.data;
@@ -374,10 +375,13 @@ function keysAt(path: readonly PropertyKey[]): readonly string[] {
   return path.length === 0 ? Object.keys(keysSchema.shape) : [];
 }
 
+/** The files with apt's passwords. Anybody on the network can download a file of an image that all users may read. */
+const aptPasswordsPattern = /^\/etc\/apt\/auth\.conf(\.d\/|$)/;
+
 function recipeFile(at: string, file: z.infer<typeof fileSchema>, recipe: string): RecipeFile {
   const path = Buffer.from(at.slice(1)).toString('latin1');
   if ('link' in file) return { path, kind: 'symlink', target: Buffer.from(file.link).toString('latin1') };
-  const mode = Number.parseInt(file.mode, 8);
+  const mode = Number.parseInt(file.mode ?? (aptPasswordsPattern.test(at) ? '0600' : '0644'), 8);
   if ('content' in file) return { path, kind: 'file', content: Buffer.from(file.content), mode };
   return { path, kind: 'file', content: readBeside(recipe, file.source, `the source of ${at}`, 'copied'), mode };
 }

@@ -45,6 +45,46 @@ it.each([
   expect(() => recipeOf(keys)).toThrow(message);
 });
 
+const pinned = (text: string) =>
+  recipeOf(`files: { /etc/apt/preferences.d/site: { content: ${JSON.stringify(text)} } }`);
+const pin = 'Package: a1\nPin: version 1.*\nPin-Priority: 1001\n';
+
+it.each([
+  [pin.replace('version', 'verison'), 'line 2, expected version, release or origin'],
+  [pin.replace('version ', ''), 'line 2, expected version, release or origin'],
+  [pin.replace('version ', 'version\u00a0'), 'line 2, apt does not take a no-break space'],
+  [pin.replace('a1', 'a1, b1'), 'line 1, expected names with spaces between them'],
+  [pin.replace('Pin-P', 'P'), 'line 1, the pin lacks a line that begins with Pin-Priority:'],
+  [pin.replaceAll('\nP', '\n  P'), 'line 1, the pin lacks a line that begins with Pin:'],
+  [`${pin}${pin}`, 'line 4, a second Package: needs an empty line'],
+  [`${pin}  \n${pin}`, 'line 5, a second Package: needs an empty line'],
+  [`\ufeff${pin}`, 'line 1, apt cannot read a byte order mark'],
+])('the pin %j, which apt would not follow, is refused', (text, message) => {
+  expect(() => pinned(text)).toThrow(message);
+});
+
+it.each([
+  `# Site\n\nExplanation: a\nExplanation: b, c\n${pin}\n\n${pin}`.replaceAll('\n', '\r\n'),
+  'Package: a1\n  /^b{1,2}/ src:c1\n# Pin: version 1\npin: release o=Debian,a=stable\nPin-Priority: -10',
+  'Package: *\nPin: origin ""\nPin-Priority: never\n',
+])('the pins %j are taken', (text) => {
+  expect(() => pinned(text)).not.toThrow();
+});
+
+it("apt's passwords are for root, unless the recipe gives a mode", () => {
+  const paths = ['auth.conf', 'auth.conf.d/a.conf', 'apt.conf'].map((name) => `/etc/apt/${name}: { content: "" }`);
+  const { files } = recipeOf(
+    `files: { ${paths.join(', ')}, /etc/apt/auth.conf.d/b.conf: { content: "", mode: "0640" } }`,
+  );
+  const modes = files.flatMap((file) => (file.path.startsWith('etc/apt/') && file.kind === 'file' ? file.mode : []));
+  expect(modes).toEqual([0o600, 0o600, 0o644, 0o640]);
+});
+
+it('answers that stand in columns reach debconf without their spaces', () => {
+  const { debconf } = recipeOf('debconf: "a  a/b   boolean   true \\na\\ta/c\\tstring\\t\\tx  y"');
+  expect(debconf).toBe('a a/b boolean true\na a/c string x  y');
+});
+
 it("a recipe's answers follow those of its base", () => {
   writeFileSync(join(top, 'base.yaml'), 'from: debian-13\ndebconf: a a/b string 1');
   expect(recipeOf('debconf: a a/b string 2', 'base').debconf).toBe('a a/b string 1\na a/b string 2');
@@ -68,8 +108,8 @@ it.each([
   ['apt.conf.d/50acme.pref', 'a', [/does not read .* ends in \.conf/]],
   ['sources.list.d/acme.list', 'deb http://example.org ./', [/takes no packages from/]],
   ['sources.list.d/acme.list', '', []],
-  ['preferences.d/acme-1.4.pref', 'a', []],
-  ['preferences', 'a', []],
+  ['preferences.d/acme-1.4.pref', '', []],
+  ['preferences', '', []],
 ])('/etc/apt/%s with %j has the warnings %s', (path, content, warnings) => {
   expect(recipeWarnings(recipeOf(`files: { /etc/apt/${path}: { content: "${content}" } }`))).toEqual(
     warnings.map((pattern) => expect.stringMatching(pattern)),

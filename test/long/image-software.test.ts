@@ -123,10 +123,11 @@ describe('an image whose recipe controls apt', { timeout: timeoutMs }, () => {
 repositories: { vendor: { url: "${closed}", suite: ./, key: vendor.asc } }
 packages: [${editorPackage()}, libc6:i386, nbdkit-, tzdata-, mawk=1.*]
 debconf: |
-  editor editor/licence boolean true
+  editor  editor/licence  boolean  true
   editor editor/lisense boolean true
 files:
   /etc/default/editor: { content: "add_source=false\\n" }
+  /etc/apt/apt.conf.d/10site: { content: 'APT::Default-Release "trixie"; DPkg::Pre-Invoke { "/opt/absent"; };' }
   /etc/apt/preferences.d/site: { content: "Package: nano\\nPin: version *\\nPin-Priority: -1\\n" }
 `;
     writeFileSync(join(directory, 'office.yaml'), recipe);

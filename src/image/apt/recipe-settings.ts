@@ -1,4 +1,4 @@
-// Finds those of a recipe's files that steer apt, dpkg or a package's installation, and reads their pins.
+// Finds those of a recipe's files that steer apt, dpkg or a package's installation.
 import { type Locale, localeFiles } from '../locale.ts';
 import type { RecipeFile } from '../recipe-file.ts';
 
@@ -19,7 +19,7 @@ export function earlyFilesOf(files: readonly RecipeFile[], locale: Locale): read
   return [...aptSettingsOf(files), ...others];
 }
 
-function textOf(file: RecipeFile): string {
+export function textOf(file: RecipeFile): string {
   return file.kind === 'file' ? file.content.toString() : '';
 }
 
@@ -28,7 +28,7 @@ export function setsRecommends(files: readonly RecipeFile[]): boolean {
 }
 
 /** apt skips a file in a directory of settings without a word, unless it has no extension or the right one. */
-function isSkipped({ path }: RecipeFile): boolean {
+export function isSkipped({ path }: RecipeFile): boolean {
   return /\.d\//.test(path) && !/\/[\w:-]+$|preferences\.d\/[\w.:-]+\.pref$|conf\.d\/[\w.:-]+\.conf$/.test(path);
 }
 
@@ -51,34 +51,25 @@ export function aptFileWarnings(files: readonly RecipeFile[]): readonly string[]
   ];
 }
 
-/** The stanzas of apt_preferences(5) that hold the same packages at certain versions. */
-export interface VersionPin {
-  readonly path: string;
-  /** Names or shell patterns. */
-  readonly packages: readonly string[];
-  /** Shell patterns. */
-  readonly versions: readonly string[];
-}
+/** The lists of commands that apt runs before and after its steps. */
+const commandLists = [
+  'APT::Update::Pre-Invoke',
+  'APT::Update::Post-Invoke',
+  'APT::Update::Post-Invoke-Success',
+  'APT::Update::Post-Invoke-Stats',
+  'APT::Install::Pre-Invoke',
+  'APT::Install::Post-Invoke-Success',
+  'AptCli::Hooks',
+  'DPkg::Pre-Invoke',
+  'DPkg::Post-Invoke',
+  'DPkg::Pre-Install-Pkgs',
+];
 
-/** The priority of a version that no pin matches. */
-const defaultPriority = 500;
-
-export function versionPinsOf(files: readonly RecipeFile[]): readonly VersionPin[] {
-  const stanzas = aptSettingsOf(files)
-    .filter((file) => file.path.startsWith('etc/apt/preferences') && !isSkipped(file))
-    .flatMap((file) =>
-      textOf(file)
-        .split(/\n\s*\n/)
-        .flatMap((stanza) => {
-          const field = (name: string) => new RegExp(`^${name}:(.*)`, 'im').exec(stanza)?.[1]?.trim() ?? '';
-          const [, version] = /^version\s+([^\s/]+)$/i.exec(field('Pin')) ?? [];
-          const isHeld = version !== undefined && Number(field('Pin-Priority')) > defaultPriority;
-          return isHeld ? [{ path: file.path, packages: field('Package'), version }] : [];
-        }),
-    );
-  return [...Map.groupBy(stanzas, ({ packages }) => packages)].map(([packages, same]) => ({
-    path: same[0]?.path ?? '',
-    packages: packages.split(/\s+/).filter((name) => /^[a-z0-9*][a-z0-9.+:*?-]+$/.test(name)),
-    versions: same.map(({ version }) => version),
-  }));
+/**
+ * Returns the file that the server's apt reads last, in place of the root's /etc/apt/apt.conf. It drops the commands of
+ * all settings: they are meant for the image, and would run on the server, or before their programs are installed.
+ */
+export function lastAptSettings(files: readonly RecipeFile[]): string {
+  const own = files.filter(({ path }) => path === 'etc/apt/apt.conf').map(textOf);
+  return [...own, ...commandLists.map((key) => `#clear ${key};`), ''].join('\n');
 }

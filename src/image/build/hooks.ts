@@ -5,7 +5,8 @@ import { join } from 'node:path';
 import { perlProgram } from '../../base/perl/perl.ts';
 import { quoted, shellProgram } from '../../base/shell.ts';
 import { type AccountId, formatIds } from '../account-ids.ts';
-import { aptSettingsOf, earlyFilesOf, versionPinsOf } from '../apt/recipe-settings.ts';
+import { versionPinsOf } from '../apt/preferences.ts';
+import { aptSettingsOf, earlyFilesOf, lastAptSettings } from '../apt/recipe-settings.ts';
 import { nicFirmwarePackages, nicFirmwarePatterns } from '../boot/firmware-packages.ts';
 import { loaderPackages } from '../boot/loader-packages.ts';
 import { tarEnd, tarHead, tarPadding } from '../formats/tar.ts';
@@ -30,6 +31,7 @@ import mergeUsr from './scripts/merge-usr.sh' with { type: 'text' };
 import offerDebs from './scripts/offer-debs.sh' with { type: 'text' };
 import prepareRoot from './scripts/prepare-root.sh' with { type: 'text' };
 import runScript from './scripts/run-script.sh' with { type: 'text' };
+import steerApt from './scripts/steer-apt.sh' with { type: 'text' };
 import unpackFirmware from './scripts/unpack-firmware.sh' with { type: 'text' };
 import unpackKernel from './scripts/unpack-kernel.sh' with { type: 'text' };
 import watchAccounts from './scripts/watch-accounts.sh' with { type: 'text' };
@@ -70,6 +72,9 @@ const mountedPattern = /^(dev|proc|sys)$|^dev\/(shm|pts)(\/|$)/;
 
 const inputs = `${stagingDirectoryName}/inputs`;
 
+/** The file of `lastAptSettings`. It is not among the inputs, since mmdebstrap still runs apt when those are gone. */
+const lastSettingsPath = `${stagingDirectoryName}/apt.conf`;
+
 interface Hook {
   readonly stage: 'setup' | 'extract' | 'essential' | 'customize';
   readonly name: string;
@@ -98,6 +103,7 @@ export function prepareHooks(
     ...recipe.repositories.map((repository) => sourcesFile(repository, recipe.acceptsExpired)),
     ...aptSettingsOf(recipe.files),
     ...settingsFiles(settings),
+    ...privateFile(lastSettingsPath, lastAptSettings(recipe.files)),
     ...hooks.map(({ name, program }) => input(name, program)),
     ...Object.entries(kernelTools).map(([name, program]) => input(`tools/${name}`, program)),
     ...recipe.scripts.map(({ content }, index) => input(`script-${index}`, content)),
@@ -105,7 +111,7 @@ export function prepareHooks(
     input('recorded-ids', formatIds(ids)),
     input('keep-ids', perlProgram(keepIds, 'x64')),
     input('account-tool', `#!/bin/sh\n${shellProgram(accountTool, { inputs: `/${inputs}` })}`),
-    input('debconf', recipe.debconf),
+    ...privateFile(`${inputs}/debconf`, recipe.debconf),
     input('early-files.tar', Buffer.concat(tarOf(earlyFilesOf(recipe.files, recipe.locale), recipe.epoch))),
     input('files.tar', Buffer.concat(tarOf(filesForHooks(recipe), recipe.epoch))),
   ];
@@ -129,6 +135,7 @@ function hooksOf(recipe: Recipe, { mirror, plan }: AptSettings): readonly Hook[]
   const hasSettings = recipe.debconf !== '' || earlyFilesOf(recipe.files, recipe.locale).length > 0;
   const versionChoices = versionChoicesOf(recipe, plan);
   const setupHooks = [
+    hook('setup', 'steer-apt', steerApt, { settings: lastSettingsPath }),
     ...(hasDebs
       ? [hook('setup', 'offer-debs', offerDebs, { directory: `${inputs}/debs`, sources: buildFiles.debs })]
       : []),
@@ -155,7 +162,10 @@ function hooksOf(recipe: Recipe, { mirror, plan }: AptSettings): readonly Hook[]
     ...kernelHooks,
     hook('essential', 'watch-accounts', hookLibrary + watchAccounts),
     ...(hasSettings ? [hook('essential', 'add-settings', hookLibrary + addSettings)] : []),
-    hook('essential', 'prepare-root', hookLibrary + prepareRoot, { packages: plan.install.join(' ') }),
+    hook('essential', 'prepare-root', hookLibrary + prepareRoot, {
+      packages: plan.install.join(' '),
+      settings: lastSettingsPath,
+    }),
     // An apt inside the root cannot reach that repository by its path.
     ...(hasDebs ? [hook('customize', 'withdraw-debs', `rm "$1/${buildFiles.debs}"`)] : []),
     hook('customize', 'locale', localeProgram(recipe)),
@@ -189,16 +199,19 @@ function versionChoicesOf({ base, suite, files }: Recipe, { install, leftOut, ch
 
 /** The passwords are outside /etc, which a package such as etckeeper copies. */
 function settingsFiles({ proxyConfig, passwords, plan }: AptSettings): readonly RecipeFile[] {
-  const file = (path: string, text: string, mode: number): RecipeFile[] =>
-    text === '' ? [] : [{ path, kind: 'file', content: Buffer.from(text), mode }];
   const link: RecipeFile = { path: buildFiles.passwords, kind: 'symlink', target: `../../../${inputs}/passwords` };
   return [
-    ...file(buildFiles.proxy, proxyConfig, 0o600),
-    ...file(`${inputs}/passwords`, passwords, 0o600),
+    ...privateFile(buildFiles.proxy, proxyConfig),
+    ...privateFile(`${inputs}/passwords`, passwords),
     ...(passwords === '' ? [] : [link]),
-    ...file(buildFiles.pins, plan.pins, 0o644),
+    ...privateFile(buildFiles.pins, plan.pins),
     ...plan.repository.entries().map(([name, content]) => input(`debs/${name}`, content)),
   ];
+}
+
+/** Returns no file for an empty text. */
+function privateFile(path: string, text: string): readonly RecipeFile[] {
+  return text === '' ? [] : [{ path, kind: 'file', content: Buffer.from(text), mode: 0o600 }];
 }
 
 function input(name: string, content: string | Buffer): RecipeFile {

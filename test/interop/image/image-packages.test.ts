@@ -157,6 +157,18 @@ describe('a build', { timeout: 120_000 }, () => {
     );
   });
 
+  it("runs no command of apt's settings on the server", async () => {
+    const mark = join(top, 'ran');
+    const lists = ['APT::Update::Post-Invoke', 'APT::Install::Pre-Invoke', 'DPkg::Pre-Invoke', 'DPkg::Post-Invoke'];
+    const commands = lists.map((key) => `${key} { "touch '${mark}'"; };`).join('\n');
+    const files = {
+      '/etc/apt/apt.conf.d/10site': { content: commands },
+      '/etc/apt/apt.conf': { content: `${commands}\nAPT::Install-Recommends "1";` },
+    };
+    expect(await unpacked(`packages: [editor]\nfiles: ${JSON.stringify(files)}`)).toContain('driver 2.0');
+    expect(existsSync(mark)).toBe(false);
+  });
+
   it('warns if a package that it leaves out does not exist', async () => {
     expect(await unpacked('packages: [gone-]', '[gone, mailer]')).toBe('mailer 1.0');
     expect(warnings).toEqual([expect.stringMatching(/^gone- in the recipe leaves nothing out/)]);

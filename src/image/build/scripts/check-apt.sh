@@ -7,10 +7,11 @@
   $0 == "Description: Dummy template" { print "farm-warning: debconf: in the recipe answers " name ", which no package of the image asks" }
 ' "$root/var/cache/debconf/templates.dat"
 
-# Without the lists of packages this is quick, and without caches it leaves no file.
+# Without the lists of packages this is quick, and without caches it leaves no file. apt looks for a default release
+# in those lists.
 check() {
   inside apt-get -q -o "Dir::State::Lists=$inputs/no-lists" -o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache= \
-    -o Debug::NoLocking=1 check
+    -o APT::Default-Release= -o Debug::NoLocking=1 check
 }
 
 if [ -x "$root/usr/bin/apt-get" ] && ! output=$(check 2>&1); then

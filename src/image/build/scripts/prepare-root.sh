@@ -17,4 +17,4 @@ set -f
 apt_get --simulate install $packages 2>&1 | grep -q '^Inst dkms ' || exit 0
 install_headers
 # When a package fails, mmdebstrap deletes the root, and with it the compiler's log.
-echo "DPkg::Post-Invoke { \"sh $inputs/dkms-errors\"; };" >>"$root/etc/apt/apt.conf.d/00farm-build"
+echo "DPkg::Post-Invoke { \"sh $inputs/dkms-errors\"; };" >>"$root/${settings:?}"
