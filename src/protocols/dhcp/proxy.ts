@@ -26,9 +26,8 @@ export function acceptsProxyOffer(client: BootClient): boolean {
 }
 
 /**
- * UEFI gets no discovery control and queries port 4011, as with dnsmasq and pixiecore, because EDK2 drops the first
- * proxy offer that has it (PxeBcCacheDhcp4Offer keeps the second). BIOS ROMs boot from the offer and do not need port
- * 4011.
+ * UEFI gets no discovery control and queries port 4011, as with dnsmasq and pixiecore, because EDK2 before 2017 drops a
+ * proxy offer that has it (PxeBcCacheDhcp4Offer). BIOS ROMs boot from the offer and do not need port 4011.
  */
 function usesBootServer(client: BootClient): boolean {
   return client.loader === 'rom' && client.pxe && client.firmware.startsWith('efi');
