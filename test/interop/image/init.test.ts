@@ -257,7 +257,13 @@ describe.skipIf(busybox === undefined)('a node', () => {
 
   test.each([
     ['no client id after GRUB or PXELINUX', 'BOOT_IMAGE=/kernel', {}, false],
-    ["no client id after an iPXE that has reused UEFI's lease", '', { 'sys/firmware/efi/systab': '' }, false],
+    ["no client id after an iPXE that has reused UEFI's lease", 'farm.firmware_lease', {}, false],
+    [
+      'a client id after an iPXE that has asked under UEFI, as from a medium',
+      '',
+      { 'sys/firmware/efi/systab': '' },
+      true,
+    ],
     ['a client id after iPXE on a BIOS', '', {}, true],
   ])('sends %s, also to renew its lease', (_what, arg, more, sendsId) => {
     boot({ ...root, commandLine: `${root.commandLine} ${arg}`, more });
