@@ -14,12 +14,42 @@ open_consoles() {
 say() {
     read -r uptime _ </proc/uptime
     for console in $consoles; do
-        printf '[%9s] farm: %s\r\n' "$uptime" "$*" >"/dev/${console#*:}" 2>/dev/null
+        output=/dev/${console#*:}
+        [ "$output" != "$quiet_screen" ] || output=/run/farm/hidden-messages
+        printf '[%9s] farm: %s\r\n' "$uptime" "$*" >>"$output" 2>/dev/null
     done
+}
+
+# Keeps the messages from the screen, which then shows the progress. A serial console still gets them.
+hide_messages() {
+    case $consoles in *:tty0*) ;; *) return ;; esac
+    quiet_screen=/dev/tty0
+    : >/run/farm/hidden-messages
+}
+
+# Ends that, and shows the messages so far.
+show_messages() {
+    [ -n "$quiet_screen" ] || return 0
+    { printf '\033c' && cat /run/farm/hidden-messages; } >>"$quiet_screen"
+    rm /run/farm/hidden-messages
+    quiet_screen=
+}
+
+# Draws the PC's name, and a bar with $1 of 40 cells filled: console_codes(4). The root may go on from the cursor.
+show_progress() {
+    [ -n "$quiet_screen" ] || return 0
+    size=$(stty -F "$quiet_screen" size 2>/dev/null) || size='25 80'
+    row=$((${size% *} / 2))
+    column=$((${size#* } / 2 - 19))
+    {
+        printf '\033[?25l\033[2J\033[%d;%dH\033[1m%s\033[m' $((row - 1)) $((column + 20 - ${#hostname} / 2)) "$hostname"
+        printf '\033[%d;%dH\033[47m%40s\033[%dG\033[44m%*s\033[m' $((row + 1)) "$column" '' "$column" "$1" ''
+    } >>"$quiet_screen"
 }
 
 # Waits $1 seconds for Enter on any console, and sets $chosen to that console.
 await_enter() {
+    show_messages
     read -r end _ </proc/uptime
     end=$((${end%.*} + $1))
     while :; do
@@ -46,6 +76,7 @@ shell() {
 
 # Waits $1 seconds, or until the user requests a shell, if that is permitted.
 pause() {
+    show_messages
     if [ "$console_login" != yes ]; then
         say "trying again in $1 s"
         sleep "$1"

@@ -4,6 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { stripVTControlCharacters } from 'node:util';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { imagesSource } from '../../../src/image/recipe.ts';
 
@@ -28,6 +29,8 @@ interface Machine {
   readonly advice?: string;
   /** Shell commands that stand for the first attempts to register the boot key. Later ones succeed. */
   readonly keyAnswers?: readonly string[];
+  /** Messages go to the files dev/ttyS0 and dev/tty0, and not to the output. */
+  readonly hasConsoles?: boolean;
   /** More files, by their paths. */
   readonly more?: Readonly<Record<string, string>>;
   /** Virtual seconds until the test ends. */
@@ -152,7 +155,7 @@ function boot(machine: Machine) {
     writeFileSync(join(top, 'init.d', name), here(`init.d/${name}`));
   const init = here('init')
     .replace(/^trap '.*$/m, '')
-    .replace(/^open_consoles$/m, 'say() { echo "$*"; }')
+    .replace(/^open_consoles$/m, machine.hasConsoles ? "consoles='3:ttyS0 4:tty0'" : 'say() { echo "$*"; }')
     .replace(/^trap - EXIT$[\s\S]*/m, 'wait\nexit\n');
   const output = execFileSync(
     busybox ?? '',
@@ -192,6 +195,18 @@ describe.skipIf(busybox === undefined)('a node', () => {
       expect(environment).toContain('FARM_ADDRESS=10.11.0.10\nFARM_PREFIX=24\nFARM_ROUTER=\n');
     },
   );
+
+  test.each([
+    ['quiet', [farm], false],
+    ['quiet', [office, farm], true],
+    ['', [farm], true],
+  ])('with the arguments %j and the leases %j, shows its messages on the screen: %s', (commandLine, leases, shows) => {
+    boot({ commandLine, leases, hasConsoles: true });
+    const [serial, screen] = ['ttyS0', 'tty0'].map((name) => readFileSync(join(top, 'dev', name), 'utf8'));
+    expect(serial).toMatch(/looking for network cards.*mounting 10.11.0.1:/s);
+    expect(screen?.endsWith(serial ?? '')).toBe(shows);
+    if (!shows) expect(stripVTControlCharacters(screen ?? '')).toMatch(/^[ n1]*n1 +$/);
+  });
 
   test.each([
     ['its domain', 'dns="10.11.0.254 9.9.9.9" domain=lan', 'search lan\nnameserver 10.11.0.254\nnameserver 9.9.9.9\n'],
