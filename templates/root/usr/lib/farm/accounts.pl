@@ -7,6 +7,13 @@ use Socket;
 
 my $timeout_seconds = 30;
 
+# Returns the one of five texts that is in the image's language: English, German, French, Spanish or Italian.
+sub translated {
+    my @texts = @_;
+    open my $chosen, '-|', '/usr/lib/farm/choose-text', @texts or die "Cannot run choose-text: $!\n";
+    return scalar(<$chosen>) =~ s/\n$//r;
+}
+
 sub logins_directory { return '/run/farm-logins' }
 
 # A user's login: a line for each process that has authenticated the user, with its pid and start time.
@@ -101,6 +108,14 @@ sub post_within {
     my ($status, $answer) = $response =~ m{^HTTP/1\.\d (\d+) .*?\r\n\r\n(.*)}s
       or die "The server $host has closed the connection.\n";
     return $answer =~ s/\n$//r if $status == 200;
+    die translated(
+        ucfirst($answer =~ s/\n$//r),
+        'Zu viele Versuche. Bitte kurz warten oder einen anderen PC benutzen.',
+        'Trop de tentatives. Merci de patienter, ou de changer de PC.',
+        'Demasiados intentos. Hay que esperar un poco, o usar otro PC.',
+        'Troppi tentativi. Attendere un poco, o usare un altro PC.'
+      ) . "\n"
+      if $status == 429;
     die $status == 401 ? "\n" : ucfirst $answer;
 }
 
