@@ -12,6 +12,7 @@ import {
   type SchoolRecord,
 } from './classes.ts';
 import { allPrinters, type Printer, printerSchema, printersOf } from './printers.ts';
+import { isTeacher } from './teaching.ts';
 import { veyonErrors } from './veyon.ts';
 import { veyonValues } from './veyon-values.ts';
 
@@ -69,6 +70,8 @@ export const settings = defineSettings({
     return {
       ...(first !== undefined && { printer: first.address, printers }),
       ...(farm.veyon && { veyon: veyonValues(farm) }),
+      teachers: farm.users.filter(isTeacher).map(({ name }) => name),
+      ...(farm.tls !== undefined && { teachersPort: farm.tls.port }),
     };
   },
   describeUser: ({ school: { className, alsoIn, teaches, schoolId, born, left } = {} }) => ({
