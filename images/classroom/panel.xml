@@ -20,6 +20,7 @@
         <value type="int" value="7"/>
         <value type="int" value="8"/>
         <value type="int" value="9"/>
+        <value type="int" value="11"/>
         <value type="int" value="10"/>
       </property>
     </property>
@@ -47,6 +48,9 @@
     <property name="plugin-9" type="string" value="clock">
       <property name="digital-layout" type="uint" value="3"/>
       <property name="digital-time-font" type="string" value="Sans 11"/>
+    </property>
+    <property name="plugin-11" type="string" value="separator">
+      <property name="style" type="uint" value="0"/>
     </property>
     <property name="plugin-10" type="string" value="actions">
       <property name="items" type="array">
