@@ -1,5 +1,6 @@
 // The optional features, a line each. Their parts run in alphabetical order. src/feature.ts is their interface.
 export { backup } from './backup/index.ts';
+export { desktop } from './desktop/index.ts';
 export { exams } from './exams/index.ts';
 export { fallback } from './fallback/index.ts';
 export { guests } from './guests/index.ts';

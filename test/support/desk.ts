@@ -17,7 +17,7 @@ const landmarks = {
   /** The white mouse on the wallpaper. */
   wallpaper: [920, 400],
   filesWindow: [400, 440],
-  unlockDialog: [460, 340],
+  unlockDialog: [500, 335],
   /** The padlock of a screen that the teacher has locked. */
   padlock: [640, 480],
   veyonWindow: [1100, 400],

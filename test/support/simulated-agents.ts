@@ -6,7 +6,7 @@ import { request } from 'node:http';
 import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
-import { serveJobRequests, servePowerRequests } from '../../src/agent/jobs/server-requests.ts';
+import { serveClosedRoom, serveJobRequests, servePowerRequests } from '../../src/agent/jobs/server-requests.ts';
 import { FarmError } from '../../src/base/errors.ts';
 import { silentLog } from '../../src/base/log.ts';
 import { startLink } from '../../src/cluster/link/tls-link.ts';
@@ -190,6 +190,11 @@ async function play(node: Node): Promise<() => Promise<void>> {
     tell(program, { node: name });
   };
   servePowerRequests(link, goDown, findUses, silentLog);
+  const logOutForgotten = async (minutes: number): Promise<readonly string[]> => {
+    tell(`closed-room ${minutes}`, { node: name });
+    return ['ann'];
+  };
+  serveClosedRoom(link, logOutForgotten, silentLog);
   if (classes.length > 0) for (const path of ['/offline/state', '/exam/state']) void follow(node, path);
   await report();
   setTimeout(() => setInterval(report, reportIntervalMs), (reportIntervalMs * id) / nodes.length);

@@ -7,6 +7,7 @@ import type { JobId } from '../../cluster/job-id.ts';
 import { encodeFailure } from '../../cluster/link/calls.ts';
 import { encodeFrame } from '../../cluster/link/frames.ts';
 import type { Link } from '../../cluster/link/link.ts';
+import { closedRoomPurpose, readClosedRoomRequest } from '../../cluster/messages/server/closed-room.ts';
 import {
   type CheckpointSummary,
   type JobList,
@@ -86,6 +87,21 @@ export function servePowerRequests(
   serve(powerPurpose, execute);
   serve(idlePowerPurpose, executeIfIdle);
   return { close: () => replies };
+}
+
+/** Serves the message that the room is closed. `logOutForgotten` returns the users whom it has logged out. */
+export function serveClosedRoom(
+  link: Pick<Link, 'serve'>,
+  logOutForgotten: (minutes: number) => Promise<readonly string[]>,
+  log: Log,
+): void {
+  link.serve(closedRoomPurpose, (_from, header, stream) => {
+    void respond(
+      stream,
+      async () => ({ loggedOut: await logOutForgotten(readClosedRoomRequest(header).minutes) }),
+      log,
+    );
+  });
 }
 
 async function respond(stream: Duplex, work: () => unknown, log: Log): Promise<void> {

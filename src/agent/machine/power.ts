@@ -1,4 +1,4 @@
-// Shuts this node down or restarts it, on the server's order.
+// Shuts this node down, restarts it, or logs its forgotten desktops out, on the server's order.
 import { errorMessage } from '../../base/errors.ts';
 import { run } from '../../base/processes.ts';
 import type { AgentPowerRequest } from '../../cluster/messages/server/power.ts';
@@ -16,4 +16,12 @@ export async function goDown(program: AgentPowerRequest['program'], runProgram =
       throw new Error(`${errorMessage(refusal)}; ${errorMessage(error)}`, { cause: error });
     });
   }
+}
+
+/** Returns the names of the users who are logged out now. The program comes with the feature `desktop`. */
+export async function logOutForgotten(minutes: number): Promise<readonly string[]> {
+  const output = await run('/usr/lib/farm/desktop/log-out-forgotten', [String(minutes)], {
+    signal: AbortSignal.timeout(15_000),
+  });
+  return String(output).split('\n').filter(Boolean);
 }

@@ -11,10 +11,10 @@ import type { PreparedKind } from '../jobs/job-kind.ts';
 import { optionalKinds } from '../jobs/kinds.ts';
 import { notReadyError, writeNoJobsReason } from '../jobs/mosrun/no-jobs.ts';
 import { isGivenUp } from '../jobs/node/this-node.ts';
-import { servePowerRequests } from '../jobs/server-requests.ts';
+import { serveClosedRoom, servePowerRequests } from '../jobs/server-requests.ts';
 import { startMigration } from '../jobs/start.ts';
 import { raiseAgentPriority } from '../machine/cpu-priority.ts';
-import { goDown } from '../machine/power.ts';
+import { goDown, logOutForgotten } from '../machine/power.ts';
 import { isStopping } from '../machine/system.ts';
 import { type AlwaysOnWatcher, type MapWatcher, watchAlwaysOnFile } from '../membership/file-watchers.ts';
 import { mfsMountPoint, startMfs } from '../mfs/server.ts';
@@ -78,6 +78,7 @@ async function startPeers(
   const link = await startLink({ self, map, keys, refuse, log, server: () => server, seal: trust.link });
   running.push(link);
   running.push(servePowerRequests(link, goDown, () => shared.uses('power'), log));
+  serveClosedRoom(link, logOutForgotten, log);
   const swap = startNetworkSwap({ server, link, table, map, log });
   const kinds = await shareFiles(wiring, member, watchers.map, link, running);
   try {

@@ -373,7 +373,6 @@ profiles:
     # Shared by all nodes, so that users have their files everywhere.
     shared: [/home]
 ${values.profileLines}\
-    # kernel_args: [quiet]
     # Log root in automatically on every node's console, for labs.
     # console_login: true
 

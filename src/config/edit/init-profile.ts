@@ -26,6 +26,12 @@ const classroom: ProfileDefaults = {
     # Remove both of these lines if you set up single PCs by hand (farm docs images/private-trees#nodes-that-forget).
     forget: true
     root: stream   # the PCs get their programs from each other (farm docs nodes/booting#a-streamed-root)
+    # A screen locks after this time without input, and the next pupil can then end the session.
+    lock_after: 10m
+    # After the room's \`hours\`, a desktop gets a warning, and is logged out after this time without input.
+    log_out_after: 30m
+    # A boot shows the PC's name and its progress, and its messages only after a failure.
+    kernel_args: [quiet]
 ${general.lines}`,
   proposals: [
     "forget true: each boot undoes what was changed on a PC, but keeps users' homes; to set up single PCs by hand, remove that line and `root: stream` from farm.yaml",

@@ -11,6 +11,7 @@ import { encodeFrame } from '../../cluster/link/frames.ts';
 import { formatIdentity, keyName, serverId } from '../../cluster/link/identity.ts';
 import { baseTlsOptions, defaultLinkPort, refuseCertificate } from '../../cluster/link/tls-link.ts';
 import { readReplyFrame } from '../../cluster/messages/envelope.ts';
+import { type ClosedRoomRequest, closedRoomPurpose } from '../../cluster/messages/server/closed-room.ts';
 import { type JobRequest, jobPurpose } from '../../cluster/messages/server/jobs.ts';
 import {
   type AgentPowerRequest,
@@ -29,7 +30,7 @@ const connectTimeoutMs = 10_000;
 export async function callAgent(
   node: Pick<Node, 'id' | 'name' | 'address' | 'network'>,
   farm: { readonly key: Buffer; readonly trust: string },
-  request: JobRequest | AgentPowerRequest | IdlePowerRequest,
+  request: JobRequest | AgentPowerRequest | IdlePowerRequest | ClosedRoomRequest,
   timeoutMs: number,
   port = defaultLinkPort,
 ): Promise<unknown> {
@@ -80,5 +81,6 @@ export async function callAgent(
 
 function purposeOf(ask: string): string {
   if (ask === 'power-if-idle') return idlePowerPurpose;
+  if (ask === 'closed-room') return closedRoomPurpose;
   return ask === 'power' ? powerPurpose : jobPurpose;
 }

@@ -33,6 +33,7 @@ function initWithImage(image: string) {
 it.each(['classroom', 'art', 'studio'])('the PCs of a classroom forget: %s', (image) => {
   const { profile, said } = initWithImage(image);
   expect(profile?.forget).toEqual({ except: [] });
+  expect(profile).toMatchObject({ lockAfterMinutes: 10, logOutAfterMinutes: 30, kernelArgs: ['quiet'] });
   expect(profile?.shared.map(({ path }) => path)).toEqual(['/home']);
   expect(said).toMatch(/^forget true: /m);
 });

@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import { guestLoginIds, isPersonUid, isUserId } from '../../../src/cluster/user-ids.ts';
 import { parseFarm } from '../../../src/config/config.ts';
 import { doctor } from '../../../src/features/guests/doctor.ts';
-import { guestFiles } from '../../support/guest-login-files.ts';
+import { featureFiles } from '../../support/feature-files.ts';
 
 /** n1 has the profile `room`, which inherits from `default`. n2 has `other`. */
 const config = (room: string, inherited = ''): string => `name: lab
@@ -24,12 +24,12 @@ const loginOf = (room: string, inherited?: string) =>
   parseFarm(config(room, inherited), '/srv/lab').nodes[0]?.profile.guestLogin;
 
 const fileOf = (room: string, path: string, node = 'n1'): string | undefined =>
-  guestFiles(config(room), node).find((file) => file.path === path)?.text;
+  featureFiles('guests', config(room), node).find((file) => file.path === path)?.text;
 
 const lightdm = 'etc/lightdm/lightdm.conf.d/farm-guest-login.conf';
 
 it('changes no settings of a farm without guests, and no login screen of another profile', () => {
-  const paths = guestFiles(config(''), 'n1').map(({ path }) => path);
+  const paths = featureFiles('guests', config(''), 'n1').map(({ path }) => path);
   expect(paths.filter((path) => !path.startsWith('usr/lib/farm/guest-login/'))).toEqual([]);
   // Some distributions have pam_namespace in every login, which would then get a mount namespace.
   const namespaces = 'etc/security/namespace.d/farm-guest-login.conf';

@@ -8,7 +8,8 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
 import { quoted } from '../../../../src/base/shell.ts';
 import { guestLoginIds } from '../../../../src/cluster/user-ids.ts';
-import { guestFiles } from '../../../support/guest-login-files.ts';
+import { checkout } from '../../../support/checkout.ts';
+import { featureFiles } from '../../../support/feature-files.ts';
 import { ip, makeSpaces, removeNamespaces } from '../../support/namespaces.ts';
 
 const nodeSpace = `guests-node-${process.pid}`;
@@ -126,8 +127,10 @@ afterAll(() => {
 beforeEach(async () => {
   // overlayfs refuses an upper directory inside its lower one.
   scratch = mkdtempSync('/dev/shm/farm-guests-');
-  for (const { path, text, mode, isPrepended } of guestFiles(config, 'n1'))
+  for (const { path, text, mode, isPrepended } of featureFiles('guests', config, 'n1'))
     put(path, isPrepended ? text + imageService : text, mode);
+  const chooseText = 'usr/lib/farm/choose-text';
+  put(chooseText, readFileSync(join(checkout, 'templates/root', chooseText), 'utf8'), 0o755);
   put('usr/local/bin/test-session', testSession, 0o755);
   put('etc/resolv.conf', `nameserver ${addresses.server}\n`);
   put('etc/nsswitch.conf', 'passwd: files systemd\ngroup: files systemd\nhosts: files\n');

@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { guestFiles } from '../../../support/guest-login-files.ts';
+import { featureFiles } from '../../../support/feature-files.ts';
 import { temporaryDirectory } from '../../../vfs/fixtures.ts';
 
 const config = `name: lab
@@ -17,7 +17,7 @@ const accounts = 'org.freedesktop.Accounts';
 /** Calls a method as the greeter's user, on a bus of its own. The bus tries to start the service for a call that it allows. */
 function errorOf(method: string): string | undefined {
   const directory = temporaryDirectory();
-  const policy = guestFiles(config, 'n1').find(({ path }) => path.startsWith('etc/dbus-1/system.d/'))?.text;
+  const policy = featureFiles('guests', config, 'n1').find(({ path }) => path.startsWith('etc/dbus-1/system.d/'))?.text;
   writeFileSync(
     join(directory, 'farm.conf'),
     policy?.replace('"lightdm"', `"${userInfo().username}"`) ?? '<busconfig/>',

@@ -1,4 +1,4 @@
-// Renders the templates of the feature `guests` for one node.
+// Renders the templates of a feature for one node.
 import { readFileSync } from 'node:fs';
 import { builtinOverlays } from '../../src/cli/package.ts';
 import { parseFarm } from '../../src/config/config.ts';
@@ -6,7 +6,7 @@ import { templateValues } from '../../src/overlays/values.ts';
 import { renderOverlay } from '../../src/templating/render.ts';
 import { readOverlaySources } from '../../src/templating/sources.ts';
 
-interface GuestFile {
+interface NodeFile {
   readonly path: string;
   readonly text: string;
   readonly mode: number;
@@ -14,8 +14,8 @@ interface GuestFile {
 }
 
 /** `config` is the text of farm.yaml. The paths have no tags. */
-export function guestFiles(config: string, node: string): readonly GuestFile[] {
-  const sources = readOverlaySources(builtinOverlays.filter((overlay) => overlay.endsWith('/guests/templates')));
+export function featureFiles(feature: string, config: string, node: string): readonly NodeFile[] {
+  const sources = readOverlaySources(builtinOverlays.filter((overlay) => overlay.endsWith(`/${feature}/templates`)));
   const values = templateValues(parseFarm(config, '/srv/lab'), Buffer.alloc(32), '');
   return renderOverlay(sources, values).flatMap(({ path: tagged, body, mode, isPrepended = false }) => {
     const path = tagged.replace(`$$HOST=${node}$$`, '');
