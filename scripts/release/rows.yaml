@@ -30,6 +30,7 @@ test/long/classroom.test.ts: { load: multi, measured: 49.6, shares: classroom }
 test/long/clock-outage.test.ts: { load: light, measured: 5.7 }
 test/long/cluster.test.ts: { load: alone, measured: 5.7, shares: saved-nodes }
 test/long/container.test.ts: { load: alone, measured: 17.2 }
+test/long/desktop.test.ts: { load: single, estimated: 12, shares: classroom }
 test/long/differential.test.ts: { load: single, measured: 22.1 }
 test/long/ending-jobs.test.ts: { load: multi, measured: 2.7 }
 test/long/engine.test.ts: { load: multi, measured: 6, shares: saved-nodes }

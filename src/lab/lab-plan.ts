@@ -35,6 +35,8 @@ export interface MachineOptions {
   readonly otherMacs?: readonly Mac[] | undefined;
   /** Makes those NICs USB adapters. */
   readonly othersOnUsb?: boolean | undefined;
+  /** Adds an HD Audio card, whose sound goes nowhere. */
+  readonly sound?: boolean | undefined;
   /** The hardware clock at power-on, such as `2006-06-17T16:01:21`. Default: the time in UTC. */
   readonly rtc?: string | undefined;
   /** Adds a disk for each of these raw files. The first is /dev/disk/by-id/virtio-lab1. */
@@ -81,6 +83,7 @@ export const machineSchema = z.object({
   mac: macSchema,
   otherMacs: z.array(macSchema).readonly().optional(),
   othersOnUsb: z.boolean().optional(),
+  sound: z.boolean().optional(),
   rtc: z.string().optional(),
   disks: z.array(z.string()).readonly().optional(),
   memoryMiB: z.number(),

@@ -123,7 +123,7 @@ function firmware(machine: MachinePlan, paths: QemuPaths): string[][] {
 }
 
 function otherDevices(
-  { card, otherMacs = [], othersOnUsb = false, disks = [] }: MachinePlan,
+  { card, otherMacs = [], othersOnUsb = false, disks = [], sound = false }: MachinePlan,
   tap: string,
   paths: QemuPaths,
 ): string[][] {
@@ -137,7 +137,8 @@ function otherDevices(
     ['-drive', `if=none,id=disk${index},format=raw,discard=unmap,file=${escapeOption(file)}`],
     ['-device', `virtio-blk-pci,drive=disk${index},serial=lab${index + 1}`],
   ]);
-  return [...controller, ...nics, ...drives];
+  const audio = ['-audiodev', 'none,id=sound', '-device', 'intel-hda', '-device', 'hda-output,audiodev=sound'];
+  return [...controller, ...nics, ...drives, sound ? audio : []];
 }
 
 /** A BIOS machine gets the interface of a TPM chip (TIS), a UEFI machine that of a firmware TPM (CRB). */

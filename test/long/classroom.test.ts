@@ -30,8 +30,8 @@ let pupilPassword: string;
 const image = (): string => join(room.directory, 'images/classroom/current');
 
 beforeAll(async () => {
-  const settings = `veyon: true\nprinter: ${printerAddress}\n`;
-  room = await followStartPage('classroom', { memoryMiB: 1024, screen: true }, { settings, sealed: true });
+  const settings = `user_quota: 2g\nveyon: true\nprinter: ${printerAddress}\n`;
+  room = await followStartPage('classroom', { memoryMiB: 1024, screen: true, sound: true }, { settings, sealed: true });
   printServer = await startPrintServer(room.lab, join(image(), 'root'));
   teacher = await Desk.at(room, 'n1');
   pupil = await Desk.at(room, 'n2');
@@ -86,6 +86,29 @@ it('lets a teacher log in to a desktop with the home from the server', async () 
 it('lets a pupil log in with the password on the slip', async () => {
   await pupil.logIn('jmueller', pupilPassword);
   expect(pupil.asRoot('ps -u jmueller -o comm=')).toMatch(/^xfwm4$/m);
+});
+
+it("has shown only the PC's name and its progress during the boot", () => {
+  expect(pupil.asRoot('cat /dev/vcs1').trim()).toBe('n2');
+});
+
+it('starts a session with the sound on, at a moderate level', () => {
+  const pactl = 'XDG_RUNTIME_DIR=/run/user/$(id -u) pactl';
+  expect(pupil.run(`${pactl} get-default-sink`)).toContain('alsa_output');
+  expect(pupil.run(`${pactl} get-sink-mute @DEFAULT_SINK@`)).toContain('Mute: no');
+  expect(pupil.run(`${pactl} get-sink-volume @DEFAULT_SINK@`)).toMatch(/ [3-7]\d% /);
+});
+
+it('hides an internal disk, but not a removable one', () => {
+  const isHidden = (options: string) =>
+    pupil.asRoot(`modprobe -r scsi_debug; modprobe scsi_debug ${options}; udevadm wait --timeout 120 /dev/sda
+      udevadm info /dev/sda`).includes('UDISKS_IGNORE=1');
+  expect([isHidden('removable=0'), isHidden('removable=1')]).toEqual([true, false]);
+  pupil.asRoot('modprobe -r scsi_debug');
+});
+
+it('shows the pupil her quota as the size of her home', () => {
+  expect(pupil.run('df -h --output=size .')).toContain('2.0G');
 });
 
 it('hands a folder out and collects it', async () => {

@@ -79,7 +79,7 @@ export function startGuideLab(
  */
 export async function followStartPage(
   image: string,
-  hardware: { readonly memoryMiB: number; readonly screen?: boolean },
+  hardware: { readonly memoryMiB: number; readonly screen?: boolean; readonly sound?: boolean },
   { settings = '', sealed = false } = {},
 ): Promise<Room> {
   provideImage(image);

@@ -1,4 +1,5 @@
-// The keys `lock_after` and `log_out_after`: what they accept, which nodes hear of a closed room, and what doctor says.
+// The keys `lock_after` and `log_out_after`, the notice of a full home, and what doctor says.
+import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -23,6 +24,31 @@ it.each([
 ])('gives a node with %j the setting %j', (profile, text) => {
   const files = featureFiles('desktop', config(profile), 'n1');
   expect(files.find(({ path }) => path === 'etc/farm/lock-after')?.text).toBe(text);
+});
+
+it('warns once of a nearly full home and once of a full one, and names what is large', () => {
+  const home = mkdtempSync(join(tmpdir(), 'farm-desktop-'));
+  for (const [path, kibibytes] of Object.entries({ 'R&D/a': 2000, 'R&D/b': 1000, '.local/share/Trash/files/a': 1000 })) {
+    mkdirSync(dirname(join(home, path)), { recursive: true });
+    writeFileSync(join(home, path), Buffer.alloc(kibibytes * 1024, 1));
+  }
+  // Each round takes the next of the free sizes in KiB.
+  const programs = /* sh */ `
+    english() { echo "$1"; }
+    df() { echo "1048576 \${sizes%% *}"; }
+    sleep() { sizes=\${sizes#* }; [ -n "$sizes" ] || exit 0; }
+    notify() { echo "$3"; echo "$4" | sed -n '1s/ are free.*//p; 2,3p'; }
+  `;
+  const script = featureFiles('desktop', config(''), 'n1').find(({ path }) => path.endsWith('/watch-space'))?.text ?? '';
+  const local = script
+    .replace('/usr/lib/farm/choose-text', 'english')
+    .replace(' /home/classes ', ' ')
+    .replace('notify-send --', 'notify --');
+  const env = { ...process.env, HOME: home, sizes: '200000 51200 40000 0 0 ' };
+  const largest = '3 MB  R&amp;D\n\\d+ KB  Trash';
+  expect(spawnSync('sh', ['-c', programs + local], { env, encoding: 'utf8' }).stdout).toMatch(
+    new RegExp(`^Your home folder is nearly full\\n50 MB of 1 GB\\n${largest}\\nYour home folder is full\\n0 B of 1 GB\\n${largest}\\n$`),
+  );
 });
 
 it.each(['10', '"10"', '90s', '0m', '9h', 'false'])('refuses the time %s', (time) => {
