@@ -101,8 +101,10 @@ it('starts a session with the sound on, at a moderate level', () => {
 
 it('hides an internal disk, but not a removable one', () => {
   const isHidden = (options: string) =>
-    pupil.asRoot(`modprobe -r scsi_debug; modprobe scsi_debug ${options}; udevadm wait --timeout 120 /dev/sda
-      udevadm info /dev/sda`).includes('UDISKS_IGNORE=1');
+    pupil
+      .asRoot(`modprobe -r scsi_debug; modprobe scsi_debug ${options}; udevadm wait --timeout 120 /dev/sda
+      udevadm info /dev/sda`)
+      .includes('UDISKS_IGNORE=1');
   expect([isHidden('removable=0'), isHidden('removable=1')]).toEqual([true, false]);
   pupil.asRoot('modprobe -r scsi_debug');
 });

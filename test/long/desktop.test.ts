@@ -87,7 +87,8 @@ it("links a pupil's class and handouts, and drops the link to last year's class"
 
 it('has a program for every menu entry and key', () => {
   const entries = "grep -LE '^(NoDisplay|Hidden)=true' /usr/share/applications/*.desktop | xargs sed -n 's/^Exec=//p'";
-  const keys = "xfconf-query -c xfce4-keyboard-shortcuts -lv -p /commands/default | grep -v ' true$' | sed 's/^[^ ]* *//'";
+  const keys =
+    "xfconf-query -c xfce4-keyboard-shortcuts -lv -p /commands/default | grep -v ' true$' | sed 's/^[^ ]* *//'";
   const commands = pc.run(`${entries}; ${keys}`);
   const programs = new Set(commands.split('\n').map((command) => command.split(' ')[0]));
   expect(programs.size).toBeGreaterThan(30);
@@ -144,7 +145,9 @@ it('lets the next pupil end a locked session, which leaves nothing behind', asyn
   };
   await expect.poll(hasEnded, { ...patiently, interval: 5000 }).toBe(true);
   await pc.showsLoginDialog();
-  expect(pc.asRoot('find /tmp /var/tmp /dev/shm -user joe; findmnt -S stick || pgrep -u joe -x sleep || true')).toBe('');
+  expect(pc.asRoot('find /tmp /var/tmp /dev/shm -user joe; findmnt -S stick || pgrep -u joe -x sleep || true')).toBe(
+    '',
+  );
 });
 
 it('lets a pupil with a full home log in, and tells her', async () => {

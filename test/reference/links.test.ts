@@ -54,9 +54,9 @@ describe.each(pages)('%s', (page) => {
       ([path]) => path,
     );
     // Leading directories may be omitted: `nfs/handles.ts` is `src/protocols/nfs/handles.ts`. dist/ does not exist before a
-    // build.
+    // build, and overlays/root/ is the reader's.
     const pathExists = (path: string): boolean =>
-      path.startsWith('dist/') || files.some((file) => `/${file}`.endsWith(`/${path}`));
+      /^(dist|overlays\/root)\//.test(path) || files.some((file) => `/${file}`.endsWith(`/${path}`));
     expect(named.filter((path) => !pathExists(path))).toEqual([]);
   });
 });

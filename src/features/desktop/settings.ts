@@ -34,6 +34,7 @@ export const settings = defineSettings({
     ...(logOutAfterMinutes !== undefined && Number.isFinite(logOutAfterMinutes) && { logOutAfterMinutes }),
   }),
   templateValues({ profiles }) {
+    if (profiles.every(({ lockAfterMinutes }) => lockAfterMinutes === undefined)) return {};
     // Every profile has an entry, because a template's `lookup` refuses a missing one.
     const entries = profiles.map(({ name, lockAfterMinutes: minutes }) => [
       name,

@@ -28,7 +28,11 @@ it.each([
 
 it('warns once of a nearly full home and once of a full one, and names what is large', () => {
   const home = mkdtempSync(join(tmpdir(), 'farm-desktop-'));
-  for (const [path, kibibytes] of Object.entries({ 'R&D/a': 2000, 'R&D/b': 1000, '.local/share/Trash/files/a': 1000 })) {
+  for (const [path, kibibytes] of Object.entries({
+    'R&D/a': 2000,
+    'R&D/b': 1000,
+    '.local/share/Trash/files/a': 1000,
+  })) {
     mkdirSync(dirname(join(home, path)), { recursive: true });
     writeFileSync(join(home, path), Buffer.alloc(kibibytes * 1024, 1));
   }
@@ -39,7 +43,8 @@ it('warns once of a nearly full home and once of a full one, and names what is l
     sleep() { sizes=\${sizes#* }; [ -n "$sizes" ] || exit 0; }
     notify() { echo "$3"; echo "$4" | sed -n '1s/ are free.*//p; 2,3p'; }
   `;
-  const script = featureFiles('desktop', config(''), 'n1').find(({ path }) => path.endsWith('/watch-space'))?.text ?? '';
+  const script =
+    featureFiles('desktop', config(''), 'n1').find(({ path }) => path.endsWith('/watch-space'))?.text ?? '';
   const local = script
     .replace('/usr/lib/farm/choose-text', 'english')
     .replace(' /home/classes ', ' ')
@@ -47,7 +52,9 @@ it('warns once of a nearly full home and once of a full one, and names what is l
   const env = { ...process.env, HOME: home, sizes: '200000 51200 40000 0 0 ' };
   const largest = '3 MB  R&amp;D\n\\d+ KB  Trash';
   expect(spawnSync('sh', ['-c', programs + local], { env, encoding: 'utf8' }).stdout).toMatch(
-    new RegExp(`^Your home folder is nearly full\\n50 MB of 1 GB\\n${largest}\\nYour home folder is full\\n0 B of 1 GB\\n${largest}\\n$`),
+    new RegExp(
+      `^Your home folder is nearly full\\n50 MB of 1 GB\\n${largest}\\nYour home folder is full\\n0 B of 1 GB\\n${largest}\\n$`,
+    ),
   );
 });
 

@@ -25,7 +25,10 @@ const elsewhere: readonly (readonly [RegExp, string])[] = [
   [/^farm rollout start/, 'needs a server and nodes: test/interop/features/rollout/rollout.test.ts'],
   [/^farm room (internet|show)/, 'needs a server and nodes: test/interop/features/offline/offline.test.ts'],
   [/^farm exam /, 'needs a server and nodes: test/interop/features/exams/exams.test.ts'],
-  [/^cp school\.jpg|\.\/whiteboard_/, "needs the reader's file: test/long/desktop.test.ts, test/interop/image/image-packages.test.ts"],
+  [
+    /^cp school\.jpg|\.\/whiteboard_/,
+    "needs the reader's file: test/long/desktop.test.ts, test/interop/image/image-packages.test.ts",
+  ],
   [/^farm image kit/, 'needs a built image: test/long/other-roots.test.ts'],
   [/^npm run package/, 'needs the source tree: test/interop/cli/package-deb.test.ts, scripts/test-deb.mjs'],
   [/^(npm run (bench:|test:long)|node bench\/)/, 'needs the source tree: test/interop/reference/benchmarks.test.ts'],

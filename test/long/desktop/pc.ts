@@ -18,7 +18,8 @@ export const patiently = { timeout: 300_000, interval: 1000 };
 const script = join(checkout, 'test/long/desktop/container.sh');
 const tools = ['xvfb', 'xdotool', 'wmctrl', 'scrot', 'ffmpeg'];
 /** The overlay's files that need a real boot or the server. pam_unix checks the passwords instead. */
-const forRealNodes = /^etc\/(fstab|resolv|systemd\/(network|.*farm-(agent|offline|exams))|pam\.d\/common-(auth|password))/;
+const forRealNodes =
+  /^etc\/(fstab|resolv|systemd\/(network|.*farm-(agent|offline|exams))|pam\.d\/common-(auth|password))/;
 /** In the login dialog of a PC that allows guests. */
 const places = { userList: [740, 343], name: [700, 382], guestButton: [752, 439] } as const;
 
@@ -29,7 +30,9 @@ export class Pc {
   /** `config` is the text of a farm.yaml with the node n1. `scratch` may have a site's overlay in overlays/root. */
   constructor(imageVersion: string, scratch: string, config: string) {
     this.scratch = scratch;
-    execFileSync('unshare', ['--mount', 'sh', script, 'install', imageVersion, scratch, ...tools], { timeout: 900_000 });
+    execFileSync('unshare', ['--mount', 'sh', script, 'install', imageVersion, scratch, ...tools], {
+      timeout: 900_000,
+    });
     writeOverlay(join(imageVersion, 'root'), scratch, config);
     const namespaces = ['--mount', '--pid', '--net', '--uts', '--ipc', '--cgroup', '--fork', '--kill-child'];
     const enter = 'mkdir -p "$0" && echo $$ >"$0/cgroup.procs" && exec unshare "$@"';
@@ -49,7 +52,23 @@ export class Pc {
   /** Runs a shell command as root, and returns its output. Throws if it fails. */
   asRoot(line: string): string {
     const env = ['PATH=/usr/sbin:/usr/bin', 'LANG=C.UTF-8', 'DISPLAY=:0', 'XAUTHORITY=/run/lightdm/root/:0'];
-    const args = ['-t', this.init(), '-m', '-p', '-n', '-u', '-i', '-r', '-w', 'env', '-i', ...env, 'bash', '-ec', line];
+    const args = [
+      '-t',
+      this.init(),
+      '-m',
+      '-p',
+      '-n',
+      '-u',
+      '-i',
+      '-r',
+      '-w',
+      'env',
+      '-i',
+      ...env,
+      'bash',
+      '-ec',
+      line,
+    ];
     const { status, stdout, stderr } = spawnSync('nsenter', args, { encoding: 'utf8', timeout: patiently.timeout });
     if (status !== 0) throw new Error(`status ${status} of ${line}\n${stdout}${stderr}`);
     return stdout.trim();
@@ -144,7 +163,8 @@ function writeOverlay(imageRoot: string, scratch: string, config: string): void 
   // A tagged version follows the plain one, and replaces it. The farm has one node and one network.
   for (const { path: tagged, body, mode, isPrepended } of files) {
     const path = tagged.replace(/\$\$.*?\$\$/g, '');
-    const [ofImage, target] = [join(imageRoot, path), join(scratch, 'overlay', path)];
+    const ofImage = join(imageRoot, path);
+    const target = join(scratch, 'overlay', path);
     if (forRealNodes.test(path) || (isPrepended && !existsSync(ofImage))) continue;
     mkdirSync(dirname(target), { recursive: true });
     rmSync(target, { force: true });
