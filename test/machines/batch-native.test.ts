@@ -133,6 +133,18 @@ describe('the queue', () => {
     await expect.poll(() => queue.ann('cat done 2>&1; true'), timeout).toBe('one\ntwo');
   });
 
+  it('ends a server that is stopped while it starts slurmctld', async () => {
+    const starts = (): number => readFileSync(queue.log, 'utf8').split('"batch.started"').length;
+    // The second slurmctld can start only if the first, which is stopped at once, has ended.
+    for (let round = 0; round < 2; round += 1) {
+      await queue.endServer('SIGTERM');
+      const before = starts();
+      queue.startServer();
+      await expect.poll(starts, { ...timeout, interval: 5 }).toBeGreaterThan(before);
+    }
+    await states().toBe(bothIdle);
+  });
+
   it('reports a node as shut down, and farm doctor flags it when it returns with a different munge key', async () => {
     await queue.shutDown('n2');
     await states().toMatch(/^n2 drained\*? farm: was shut down$/m);

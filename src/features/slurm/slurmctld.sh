@@ -1,8 +1,10 @@
-# Runs munged and slurmctld from an image, and exits when either does. Follows mount-root.sh.
-# This shell is PID 1 of its namespace, so the kernel then kills the rest.
+# Runs munged and slurmctld from an image, and exits when either does, or when its input is closed. Follows
+# mount-root.sh. This shell is PID 1 of its namespace, so the kernel then kills the rest.
 set -eu
 : "${slurm_id:?}" "${state_path:?}" "${hosts_file:?}" "${power_on:?}" "${power_off:?}"
 umask 022
+# A signal could not replace the input, since PID 1 loses those that arrive before its trap is set.
+exec 3<&0 </dev/null
 version=$1 mounts=$2 rendered=$3 munge=$4 accounts=$5 saved=$6 orders=$7 key=$8 name=$9 sssd=${10}
 mount -t tmpfs -o mode=0755 tmpfs "$mounts"
 cd "$mounts"
@@ -56,6 +58,7 @@ start_sssd() {
 }
 
 trap 'trap "" TERM; [ -z "${controller-}" ] || { kill "$controller"; wait "$controller"; }; exit' TERM
+{ read -r _ <&3 || true; kill 1; } &
 { chroot root munged --foreground --key-file=/run/munge.key --pid-file=/run/munged.pid || true; kill 1; } &
 until [ -S "$munge/munge.socket.2" ]; do sleep 0.1; done
 [ -z "$sssd" ] || start_sssd

@@ -55,7 +55,7 @@ export function startSlurmctld(farm: Farm, image: string, onLine: (line: string)
     serverName(farm),
     farm.sssd ? sssdDirectory(farm.directory) : '',
   ];
-  const namespaces = ['--mount', '--propagation', 'private', '--uts', '--pid', '--fork', '--kill-child=TERM'];
+  const namespaces = ['--mount', '--propagation', 'private', '--uts', '--pid', '--fork'];
   const script = shellProgram(mountRoot + slurmctld, {
     slurm_id: String(slurmUser.uid),
     state_path: savedPath,
@@ -63,15 +63,11 @@ export function startSlurmctld(farm: Farm, image: string, onLine: (line: string)
     power_on: powerPrograms.on,
     power_off: powerPrograms.off,
   });
-  const child = spawn(
-    'setpriv',
-    ['--pdeathsig', 'KILL', 'unshare', ...namespaces, 'sh', '-c', script, 'farm-slurmctld', ...args],
-    {
-      stdio: ['ignore', 'pipe', 'pipe'],
-      env: { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', LANG: 'C.UTF-8' },
-      detached: true, // Ctrl-C must not stop munged before slurmctld
-    },
-  );
+  const child = spawn('unshare', [...namespaces, 'sh', '-c', script, 'farm-slurmctld', ...args], {
+    stdio: 'pipe', // the script ends when its input is closed, by `stop` or by the death of this process
+    env: { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', LANG: 'C.UTF-8' },
+    detached: true, // Ctrl-C must not stop munged before slurmctld
+  });
   const last: string[] = [];
   const remember = (line: string): void => {
     // Output of the shell and mount has no log level.
@@ -84,7 +80,7 @@ export function startSlurmctld(farm: Farm, image: string, onLine: (line: string)
   return {
     ended,
     async stop() {
-      child.kill('SIGKILL'); // unshare ignores other signals; its death sends the shell SIGTERM
+      child.stdin.destroy();
       await ended;
     },
   };
