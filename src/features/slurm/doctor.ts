@@ -34,18 +34,24 @@ function warning(message: string, hint: string | undefined): Finding {
 }
 
 export const doctor: DoctorCheck = async ({ farm, status, facts }) => [
-  ...(await batchFindings(farm, status.nodes, Date.now())),
+  ...(await batchFindings(farm, status.nodes, Date.now(), facts.runningLab !== undefined)),
   ...batchFirewallFindings(farm, closedChains(farm, facts.firewall)),
 ];
 
 /** Returns no finding for a farm without a queue. */
-async function batchFindings(farm: Farm, statuses: readonly NodeStatus[], now: number): Promise<readonly Finding[]> {
+export async function batchFindings(
+  farm: Farm,
+  statuses: readonly NodeStatus[],
+  now: number,
+  isOutsideLab: boolean,
+): Promise<readonly Finding[]> {
   if (farm.batch === undefined) return [];
   const clashes = accountClashes(farm).map((message) =>
     warning(message, 'Slurm runs jobs by uid, so give the user the same name and uid in farm.yaml as on the server'),
   );
   try {
-    return [...(await queueFindings(farm, statuses, now)), ...sshRuleFindings(farm), ...clashes];
+    const ofQueue = isOutsideLab ? labFindings(farm) : await queueFindings(farm, statuses, now);
+    return [...ofQueue, ...sshRuleFindings(farm), ...clashes];
   } catch (error) {
     if (!(error instanceof FarmError)) throw error;
     return [warning(error.message, error.hint), ...clashes];
@@ -86,13 +92,23 @@ export function sshRuleFinding(image: string, root: RootView): Finding | undefin
   );
 }
 
+function failureFindings(failures: ReturnType<typeof readBatchProblems>['failures']): readonly Finding[] {
+  return failures.map(({ step, error, hint }) => warning(`farm cannot ${step}: ${error.replace(/\s+/g, ' ')}`, hint));
+}
+
+/** Does not ask slurmctld: outside a lab, its address is unreachable or belongs to another machine. */
+function labFindings(farm: Farm): readonly Finding[] {
+  return [
+    warning("slurmctld was not checked, because it runs in the lab's network", 'run: farm lab shell farm doctor'),
+    ...failureFindings(readBatchProblems(batchPaths(farm.directory).troubles).failures),
+  ];
+}
+
 async function queueFindings(farm: Farm, statuses: readonly NodeStatus[], now: number): Promise<readonly Finding[]> {
   const { nodes, release } = slurmImages(farm);
   const { troubles: problemsPath } = batchPaths(farm.directory);
   const { failures, refusals } = readBatchProblems(problemsPath);
-  const failed = failures.map(({ step, error, hint }) =>
-    warning(`farm cannot ${step}: ${error.replace(/\s+/g, ' ')}`, hint),
-  );
+  const failed = failureFindings(failures);
   // This file exists only while the queue is served, as does the slurm user that the commands require.
   if (!existsSync(problemsPath) || !(await isSlurmctldUp(farm.directory))) {
     return [

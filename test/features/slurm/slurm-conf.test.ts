@@ -9,7 +9,7 @@ import { builtinOverlays } from '../../../src/cli/package.ts';
 import { parseFarm } from '../../../src/config/config.ts';
 import { accountClashes } from '../../../src/features/slurm/accounts.ts';
 import { confLines } from '../../../src/features/slurm/conf-lines.ts';
-import { batchFirewallFindings, sshRuleFinding } from '../../../src/features/slurm/doctor.ts';
+import { batchFindings, batchFirewallFindings, sshRuleFinding } from '../../../src/features/slurm/doctor.ts';
 import { readOwnFiles } from '../../../src/features/slurm/own-files.ts';
 import { withSlurm } from '../../../src/features/slurm/recipe.ts';
 import { slurmConfiguration } from '../../../src/features/slurm/slurm-conf.ts';
@@ -342,6 +342,11 @@ it("the doctor names Slurm's ports if the farm has both a queue and a firewall",
   );
   expect(batchFirewallFindings(farmWith('batch: slurm'), [])).toEqual([]);
   expect(batchFirewallFindings(farmWith(''), ['policy drop'])).toEqual([]);
+});
+
+it("outside a lab, the doctor does not ask the lab's slurmctld", async () => {
+  const [first] = await batchFindings(farmWith('batch: slurm'), [], 0, true);
+  expect(first?.message).toContain('slurmctld was not checked');
 });
 
 it.each([
