@@ -3,7 +3,7 @@
 import type * as z from 'zod';
 import type { ValidationIssue } from '../base/validation-errors.ts';
 import type { Recipe } from '../image/recipe.ts';
-import type { Farm, Network, Profile, Room } from './farm.ts';
+import type { ConfigWarning, Farm, Network, Profile, Room } from './farm.ts';
 import type { UserAccount } from './users/accounts.ts';
 
 /** The values of the keys in `Shape`, and whatever else farm.yaml has in the same map. */
@@ -111,6 +111,8 @@ export interface FeatureSettings<
   templateValues?(farm: Farm, secret: Buffer): object;
   /** Returns the files and directories of the farm's overlay that no node gets, such as `etc/sssd`. */
   serverOnlyPaths?(farm: Farm): readonly string[];
+  /** Returns warnings about the administrator's files that name nodes which a command has renamed or removed. */
+  lostNodeWarnings?(farm: Farm, lost: ReadonlySet<string>): Promise<readonly ConfigWarning[]>;
   /** Returns, by key, values for whose change the server asks for a restart. For a whole key, use `needsRestart`. */
   startupValues?(farm: Farm): Readonly<Record<string, unknown>>;
   /** Returns the server's ports that the firewall must open to a network. */

@@ -13,7 +13,7 @@ import { collectRepeated, farmDirectory } from '../options.ts';
 import { table } from '../text.ts';
 import { forceOption, runningNodesGuard } from './disruption-guard.ts';
 import { printDryRun, warnOfEdit } from './edit-warnings.ts';
-import { warnOfOldNames } from './old-names.ts';
+import { warnOfLostNodes, warnOfOldNames } from './old-names.ts';
 
 interface ChangeOptions extends ExcludeOption {
   readonly dryRun?: boolean;
@@ -107,6 +107,7 @@ export function nodeRename(): Command {
         if (dryRun) return printDryRun(edited);
         process.stdout.write(table([...edited.names].map(([from, now]) => [from, '->', now])));
         warnOfOldNames(directory, edited.names);
+        await warnOfLostNodes(edited);
         warnOfEdit(directory, edited);
       },
     );
@@ -130,6 +131,7 @@ export function nodeRemove(): Command {
       );
       if (dryRun) return printDryRun(edited);
       console.log(`removed ${foldNames(edited.removed.map(({ name }) => name))}`);
+      await warnOfLostNodes(edited);
       warnOfEdit(directory, edited);
     });
 }

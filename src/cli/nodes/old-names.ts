@@ -1,7 +1,10 @@
-// Warns about overlay files still tagged with a renamed node's old name.
+// Warns about files that still have the name of a renamed or removed node.
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { overlayDirectory } from '../../config/directory.ts';
+import type { EditedFarm } from '../../config/edit/edit-config.ts';
+import { featureSettings } from '../../config/features.ts';
+import { printWarnings } from '../print-warnings.ts';
 
 /** `names` maps old names to new ones. */
 export function warnOfOldNames(directory: string, names: ReadonlyMap<string, string>): void {
@@ -19,4 +22,10 @@ export function warnOfOldNames(directory: string, names: ReadonlyMap<string, str
   };
   const overlays = overlayDirectory(directory);
   if (names.size > 0 && existsSync(overlays)) visit(overlays);
+}
+
+export async function warnOfLostNodes({ farm, previous }: EditedFarm): Promise<void> {
+  const namesOf = ({ nodes }: EditedFarm['farm']): Set<string> => new Set(nodes.map(({ name }) => name));
+  const lost = namesOf(previous).difference(namesOf(farm));
+  for (const feature of featureSettings()) printWarnings((await feature.lostNodeWarnings?.(farm, lost)) ?? []);
 }

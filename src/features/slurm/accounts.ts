@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import type { Farm } from '../../config/farm.ts';
 import type { Group, UserAccount } from '../../config/users/accounts.ts';
-import type { Files } from './slurm-conf.ts';
+import type { Files } from './sync-files.ts';
 import { syncFiles } from './sync-files.ts';
 
 /** Cleared at reboot. */

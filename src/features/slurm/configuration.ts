@@ -13,10 +13,10 @@ import type { KnownHardware } from './known-hardware.ts';
 import { readOwnFiles } from './own-files.ts';
 import { type BatchPaths, batchPaths } from './paths.ts';
 import { commandScripts, commandsConf, commandsConfText, slurmCommandArgs } from './slurm-commands.ts';
-import { type Files, type SlurmConfiguration, slurmConfiguration } from './slurm-conf.ts';
+import { type SlurmConfiguration, slurmConfiguration } from './slurm-conf.ts';
 import type { SlurmImages } from './slurm-image.ts';
 import { hostsFile, hostsText } from './slurmctld.ts';
-import { readFiles, syncFiles } from './sync-files.ts';
+import { type Files, readFiles, syncFiles } from './sync-files.ts';
 import { blame, isErrorLine, reasonOf, unheededLines } from './unheeded-lines.ts';
 
 /** The most error lines that are kept from one reading of the files. */
@@ -164,8 +164,8 @@ export class Configuration {
 
   /** Throws `batch.unheeded` if slurmctld runs, but some of the administrator's lines have no effect. */
   checkEffect(): void {
-    const { ownLines = [], unheededGres = [] } = this.current ?? {};
-    const unheeded = [...unheededLines(ownLines, this.errorLines), ...unheededGres];
+    const { ownLines = [], silentlyUnheeded = [] } = this.current ?? {};
+    const unheeded = [...unheededLines(ownLines, this.errorLines), ...silentlyUnheeded];
     if (unheeded.length > 0)
       throw new FarmError('batch.unheeded', unheeded.join('; '), 'correct or remove these lines');
   }

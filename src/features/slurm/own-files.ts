@@ -2,8 +2,7 @@
 import { join } from 'node:path';
 import { withPlainLineEnds, withPlainSpacing } from '../../base/files/plain-spacing.ts';
 import { beyondLimit, refuseLongLines } from '../../base/files/read-input.ts';
-import type { Files } from './slurm-conf.ts';
-import { readFiles } from './sync-files.ts';
+import { type Files, readFiles } from './sync-files.ts';
 
 /** The most characters in all files, and in a line, which can list 1,000 nodes by name. */
 const maxCharacters = { all: 1_000_000, line: 20_000 };

@@ -37,6 +37,15 @@ export function partitionLines(
   ];
 }
 
+/** Returns a message for each partition that lacks `Nodes`, which Slurm takes for an empty one. */
+export function partitionsWithoutNodes(nodes: readonly Node[], own: readonly ConfLine[]): readonly string[] {
+  return allPartitions(nodes.filter(takesJobs), own)
+    .filter(({ settings }) => settings.get('Nodes') === undefined)
+    .map(
+      ({ place }) => `batch/conf/${place}: no job can run in this partition, since it lacks Nodes, such as Nodes=ALL`,
+    );
+}
+
 /** farm's partitions count as written at the end of the administrator's file, unless she has a line for them. */
 function allPartitions(workers: readonly Node[], own: readonly ConfLine[]): readonly ConfLine[] {
   // Slurm reserves the name `default`.

@@ -68,6 +68,8 @@ export const settings = defineSettings({
           'Slurm gives all nodes the same munge key, so root on one node would be root on all',
         ),
   templateValues: (farm, secret) => (hasQueue(farm) ? { batch: queueValues(farm, secret) } : {}),
+  lostNodeWarnings: async ({ batch, directory }, lost) =>
+    batch === undefined ? [] : (await import('./lost-nodes.ts')).lostNodeWarnings(directory, lost),
   startupValues: (farm) => ({ batch: hasQueue(farm) }),
   completeRecipe: (recipe, { batch }) => (batch === undefined ? recipe : withSlurm(recipe)),
 });

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { shellWord } from '../../base/shell.ts';
 import { allSharedDirectory } from '../../config/directory.ts';
 import { batchPaths } from './paths.ts';
-import type { Files } from './slurm-conf.ts';
 import type { SlurmImages } from './slurm-image.ts';
+import type { Files } from './sync-files.ts';
 
 /** Commands that start programs on nodes. */
 const launchCommands: readonly string[] = ['sbatch', 'srun'];

@@ -5,11 +5,9 @@ import { type ConfLine, confLines, joinLists, lineError, type Setting, Settings 
 import { checkGresLine, gpusByNode, unheededGresLines } from './gres.ts';
 import type { KnownHardware } from './known-hardware.ts';
 import { type NodeLines, nodeLines } from './node-lines.ts';
-import { partitionLines } from './partition-lines.ts';
+import { partitionLines, partitionsWithoutNodes } from './partition-lines.ts';
 import { takesJobs } from './settings.ts';
-
-/** File contents by name. */
-export type Files = ReadonlyMap<string, string>;
+import type { Files } from './sync-files.ts';
 
 /** Paths inside slurmctld's chroot. */
 export const savedPath = '/var/lib/slurm/slurmctld';
@@ -37,8 +35,8 @@ export interface SlurmConfiguration {
   readonly files: Files;
   /** The administrator's lines that went into slurm.conf and cgroup.conf. */
   readonly ownLines: readonly ConfLine[];
-  /** A message for each line of gres.conf that has no effect. */
-  readonly unheededGres: readonly string[];
+  /** A message for each line that has no effect, and of which Slurm says nothing. */
+  readonly silentlyUnheeded: readonly string[];
 }
 
 /** `nodes` are those in the queue, and `own` the files of batch/conf/. Throws `batch.conf`. */
@@ -78,7 +76,8 @@ export function slurmConfiguration(
     file('slurm.conf', [...ofCluster, ...ofNodes.values(), ...partitionLines(nodes, ofNodes, lines, values)]),
     file('cgroup.conf', ofCgroups),
   ]);
-  return { files, ownLines: [...lines, ...cgroupLines], unheededGres: unheededGresLines(gresLines, ofNodes) };
+  const silentlyUnheeded = [...unheededGresLines(gresLines, ofNodes), ...partitionsWithoutNodes(nodes, lines)];
+  return { files, ownLines: [...lines, ...cgroupLines], silentlyUnheeded };
 }
 
 function file(name: string, lines: readonly Settings[]): [name: string, text: string] {

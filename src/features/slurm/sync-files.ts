@@ -3,7 +3,9 @@
 import { chmodSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { readInput } from '../../base/files/read-input.ts';
-import type { Files } from './slurm-conf.ts';
+
+/** File contents by name. */
+export type Files = ReadonlyMap<string, string>;
 
 /** Skips hidden and editor backup files. A missing directory counts as empty. */
 export function readFiles(directory: string): Files {

@@ -1,6 +1,6 @@
 // Tests the Slurm, image, node and systemd configuration generated from `batch`.
 
-import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -10,6 +10,7 @@ import { parseFarm } from '../../../src/config/config.ts';
 import { accountClashes } from '../../../src/features/slurm/accounts.ts';
 import { confLines } from '../../../src/features/slurm/conf-lines.ts';
 import { batchFindings, batchFirewallFindings, sshRuleFinding } from '../../../src/features/slurm/doctor.ts';
+import { lostNodeWarnings } from '../../../src/features/slurm/lost-nodes.ts';
 import { readOwnFiles } from '../../../src/features/slurm/own-files.ts';
 import { withSlurm } from '../../../src/features/slurm/recipe.ts';
 import { slurmConfiguration } from '../../../src/features/slurm/slurm-conf.ts';
@@ -200,9 +201,32 @@ describe('slurm.conf', () => {
   ])('says of %j in gres.conf: %j', (gres, messages) => {
     const farm = farmWith('batch: slurm');
     const own = new Map(Object.entries({ 'gres.conf': gres, 'slurm.conf': 'NodeName=n2 Gres=mps:100' }));
-    expect(slurmConfiguration(farm, farm.nodes, known, own).unheededGres).toEqual(
+    expect(slurmConfiguration(farm, farm.nodes, known, own).silentlyUnheeded).toEqual(
       messages.map((message) => expect.stringContaining(message)),
     );
+  });
+
+  it.each([
+    ['PartitionName=p MaxTime=5', ['slurm.conf:1: no job can run in this partition']],
+    ['PartitionName=gpu MaxTime=5\nPartitionName=p Nodes=""', []],
+    ['PartitionName=DEFAULT Nodes=n2\nPartitionName=p', []],
+  ])('says of %j in slurm.conf: %j', (text, messages) => {
+    const farm = farmWith('batch: slurm');
+    expect(slurmConfiguration(farm, farm.nodes, known, new Map([['slurm.conf', text]])).silentlyUnheeded).toEqual(
+      messages.map((message) => expect.stringContaining(message)),
+    );
+  });
+
+  it('names the lines that still have a renamed or removed node', () => {
+    using farm = mkdtempDisposableSync(join(tmpdir(), 'farm-lost-'));
+    const conf = join(farm.path, 'batch/conf');
+    mkdirSync(conf, { recursive: true });
+    writeFileSync(join(conf, 'slurm.conf'), 'PartitionName=p Nodes=n[1-3]\nNodeName=n3 Weight=5\n');
+    writeFileSync(join(conf, 'gres.conf'), 'NodeName=n2 Name=gpu File=/dev/nvidia0\n');
+    expect(lostNodeWarnings(farm.path, new Set(['n1', 'n2'])).map(({ message }) => message)).toEqual([
+      'batch/conf/slurm.conf:1 still names n[1-2]',
+      'batch/conf/gres.conf:1 still names n2',
+    ]);
   });
 
   it('passes files on without the marks, line ends and spaces of other editors', () => {
