@@ -107,10 +107,9 @@ describe('fifteen jobs, while users log in at the nodes in turn', () => {
   /** Each step takes 0.1 CPU seconds and writes a line. */
   const work = /* perl */ `$| = 1; for my $step (1 .. $ARGV[0]) { my $end = (times)[0] + 0.1; do { my $sum = 0; $sum += $_ for 1 .. 20_000 } while (times)[0] < $end; print "$step\\n" }`;
 
-  /** Returns the fraction of steps that were not wasted. */
-  async function usefulPart(name: string, start: string): Promise<number> {
+  it('go on from their checkpoints, and repeat no step', async () => {
     writeFileSync(queue.home('work.pl'), work);
-    await queue.ann(`sbatch --array=1-${jobs} --output=${name}-%a --wrap 'exec ${start} perl work.pl ${steps}'`);
+    await queue.ann(`sbatch --array=1-${jobs} --output=steps-%a --wrap 'exec resumable perl work.pl ${steps}'`);
     for (let turn = 0; turn < 100 && (await queue.root('squeue -h')) !== ''; turn++) {
       const node = turn % 2 === 0 ? 'n1' : 'n2';
       await delay(5000);
@@ -118,20 +117,11 @@ describe('fifteen jobs, while users log in at the nodes in turn', () => {
       await delay(5000);
       queue.told[node] = { hardware };
     }
-    const outputs = Array.from({ length: jobs }, (_, index) => read(`${name}-${index + 1}`));
-    expect(outputs.filter((output) => new RegExp(`^${steps}$`, 'm').test(output))).toHaveLength(jobs);
-    const all = outputs.join('');
-    const [done = 0, requeues = 0] = [/^\d+$/gm, /DUE TO JOB REQUEUE/g].map((form) => all.match(form)?.length);
-    console.log(
-      `${name}: ${requeues} requeues, ${done} steps for ${jobs * steps}: ${((100 * jobs * steps) / done).toFixed(1)} % useful`,
-    );
-    expect(requeues).toBeGreaterThan(0);
-    return (jobs * steps) / done;
-  }
-
-  it('repeat fewer steps with checkpoints than with a plain requeue', async () => {
-    // Some steps may still repeat: a job that exits between Slurm's decision and its signal is rerun.
-    expect(await usefulPart('checkpoints', 'resumable')).toBeGreaterThan(await usefulPart('plain', ''));
+    const outputs = Array.from({ length: jobs }, (_, index) => read(`steps-${index + 1}`));
+    expect(outputs.join('')).toContain('goes on from its checkpoint');
+    // A job that exits between Slurm's decision and its signal is run again as a whole.
+    const wholeRun = Array.from({ length: steps }, (_, index) => `${index + 1} `).join('');
+    for (const output of outputs) expect(`${output.match(/^\d+$/gm)?.join(' ')} `).toMatch(RegExp(`^(${wholeRun})+$`));
   }, 1_200_000);
 });
 
