@@ -3,7 +3,7 @@ import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_pr
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { expect } from 'vitest';
+import { expect, vi } from 'vitest';
 import { quoted } from '../../../src/base/shell.ts';
 import { builtinOverlays } from '../../../src/cli/package.ts';
 import { parseFarm } from '../../../src/config/config.ts';
@@ -41,7 +41,7 @@ export class Pc {
   }
 
   async booted(): Promise<void> {
-    await expect.poll(() => existsSync(`/proc/${this.init()}/root/run/lightdm/root/:0`), patiently).toBe(true);
+    await vi.waitUntil(() => existsSync(`/proc/${this.init()}/root/run/lightdm/root/:0`), patiently);
   }
 
   private init(): string {
