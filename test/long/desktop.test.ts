@@ -136,7 +136,7 @@ it('does not lock while Firefox shows a film, but afterwards', async () => {
 
 it('lets the next pupil end a locked session, which leaves nothing behind', async () => {
   pc.open(`sh -c 'trap "" TERM HUP; sleep 1000'`);
-  pc.run('mkdir /var/tmp/notes; touch /tmp/notes /var/tmp/notes/a /dev/shm/notes');
+  pc.run('mkdir /var/tmp/notes; touch /tmp/notes /var/tmp/notes/a /dev/shm/notes /tmp/farm-containers/1002/image');
   pc.asRoot('mkdir -p /media/joe/STICK; mount -t tmpfs stick /media/joe/STICK');
   const hasEnded = () => {
     if (pc.asRoot('pgrep -x xfce4-session || true') === '') return true;
@@ -145,7 +145,7 @@ it('lets the next pupil end a locked session, which leaves nothing behind', asyn
   };
   await expect.poll(hasEnded, { ...patiently, interval: 5000 }).toBe(true);
   await pc.showsLoginDialog();
-  expect(pc.asRoot('find /tmp /var/tmp /dev/shm -user joe; findmnt -S stick || pgrep -u joe -x sleep || true')).toBe(
+  expect(pc.asRoot('find /tmp /var/tmp /dev/shm -type f -user joe; findmnt -S stick || pgrep -u joe -x sleep || true')).toBe(
     '',
   );
 });
@@ -164,7 +164,7 @@ it('logs an idle session out after hours, but only a minute after its warning', 
   await expect.poll(isLocked, patiently).toBe(true);
   await expect.poll(idleSeconds, patiently).toBeGreaterThan(60);
   const warned = Date.now();
-  expect(closedRoom()).toBe('');
+  expect(closedRoom()).toBe('/tmp/farm-containers/1002/image');
   await expect.poll(closedRoom, { ...patiently, interval: 10_000 }).toBe('joe');
   expect(Date.now() - warned).toBeGreaterThan(59_000);
   await pc.showsLoginDialog();

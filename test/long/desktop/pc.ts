@@ -3,6 +3,7 @@ import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_pr
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
 import { expect, vi } from 'vitest';
 import { quoted } from '../../../src/base/shell.ts';
 import { builtinOverlays } from '../../../src/cli/package.ts';
@@ -21,7 +22,7 @@ const tools = ['xvfb', 'xdotool', 'wmctrl', 'scrot', 'ffmpeg'];
 const forRealNodes =
   /^etc\/(fstab|resolv|systemd\/(network|.*farm-(agent|offline|exams))|pam\.d\/common-(auth|password))/;
 /** In the login dialog of a PC that allows guests. */
-const places = { userList: [740, 343], name: [700, 382], guestButton: [752, 439] } as const;
+const places = { userList: [740, 343], name: [700, 370], guestButton: [752, 439] } as const;
 
 export class Pc {
   private readonly scratch: string;
@@ -114,15 +115,16 @@ export class Pc {
     await expect.poll(() => this.asRoot(search), patiently).not.toBe('');
   }
 
-  /** The dialog clears the password once it has checked the name, so the password follows PAM's prompt. */
+  /** A new dialog loses keys, and it clears the password after checking the name, so this may take several tries. */
   async logIn(user: string, password: string): Promise<void> {
     await this.showsLoginDialog();
-    const prompts = () => Number(this.asRoot('grep -c "Prompt greeter" /var/log/lightdm/lightdm.log || true'));
-    const before = prompts();
-    this.click(places.name);
-    this.asRoot(`xdotool type ${user}; xdotool key Tab`);
-    await expect.poll(prompts, patiently).toBeGreaterThan(before);
-    this.asRoot(`xdotool sleep 2 type ${password}; xdotool key Return`);
+    const isLoggedIn = () => this.asRoot('ls /run/lightdm').split('\n').includes(user);
+    for (let tries = 0; tries < 5 && !isLoggedIn(); tries++) {
+      this.click(places.name);
+      this.asRoot(`xdotool sleep 2 key ctrl+a type ${user}; xdotool key Tab sleep 4 key ctrl+a type ${password}`);
+      this.press('Return');
+      for (let second = 0; second < 15 && !isLoggedIn(); second++) await delay(1000);
+    }
     await this.showsDesktop();
   }
 
