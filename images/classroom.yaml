@@ -190,6 +190,12 @@ files:
   /etc/systemd/system/sysinit.target.wants/farm-boot-progress.service: { link: ../farm-boot-progress.service }
   /etc/systemd/system/getty.target.wants/getty@tty1.service: { link: /dev/null }
 
+  /usr/local/lib/farm/start-session: { source: classroom/start-session, mode: "0755" }
+  /usr/share/lightdm/lightdm.conf.d/90-farm-start-session.conf:
+    content: |
+      [Seat:*]
+      session-wrapper=/usr/local/lib/farm/start-session
+
   # Each user finds the PC as the first one did. A sound card would stay as loud or as mute as the last user has left it.
   /usr/local/lib/farm/end-session: { source: classroom/end-session, mode: "0755" }
   /etc/lightdm/lightdm.conf.d/farm-sessions.conf:
