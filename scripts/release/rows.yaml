@@ -41,6 +41,7 @@ test/long/failover.test.ts: { load: alone, measured: 89.8, shares: cluster-debia
 test/long/fallback.test.ts: { load: single, measured: 10.8 }
 test/long/firewalls.test.ts: { load: light, measured: 0.8, shares: sealed-debian }
 test/long/graphics.test.ts: { load: single, measured: 8.4 }
+test/long/exam.test.ts: { load: multi, estimated: 30, shares: classroom }
 test/long/guests.test.ts: { load: multi, measured: 30.6, shares: classroom }
 test/long/image-software.test.ts: { load: single, measured: 10.3 }
 test/long/import-table.test.ts: { load: single, measured: 2.2 }

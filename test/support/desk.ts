@@ -86,19 +86,28 @@ export class Desk {
 
   /** Resolves when the desktop is drawn. */
   async logIn(user: string, password: string): Promise<void> {
+    await this.passLoginDialog(user, password);
+    await this.appears('wallpaper');
+  }
+
+  /** Resolves when the panel is drawn. */
+  async passLoginDialog(user: string, password: string): Promise<void> {
     this.user = user;
     await this.appears('loginDialog');
-    // A new dialog loses keys, and it clears the password field after checking the name, with no visible sign.
     for (let tries = 0; tries < 3 && (await this.isLight('loginDialog')); tries++) {
-      await this.screen.click(nameField);
-      await this.screen.press(['end', ...Array.from(user + password, () => 'backspace')]);
-      await this.type(user, 'tab');
-      await delay(5000);
-      await this.type(password, 'ret');
+      await this.fillInLoginDialog(user, password);
       for (let second = 0; second < 60 && (await this.isLight('loginDialog')); second++) await delay(1000);
     }
     await this.appears('panel');
-    await this.appears('wallpaper');
+  }
+
+  /** A new dialog loses keys, and it clears the password field after checking the name, with no visible sign. */
+  async fillInLoginDialog(user: string, password: string): Promise<void> {
+    await this.screen.click(nameField);
+    await this.screen.press(['end', ...Array.from(user + password, () => 'backspace')]);
+    await this.type(user, 'tab');
+    await delay(5000);
+    await this.type(password, 'ret');
   }
 
   /** Chooses the guest session in the login dialog. Resolves when the desktop is drawn. */

@@ -18,6 +18,10 @@ export interface Screen {
   click(place: Place): Promise<void>;
   /** Returns a pixel's brightness, from 0 to 255. */
   brightness(place: Place): Promise<number>;
+  /** Returns a pixel's red, green and blue. */
+  color(place: Place): Promise<readonly number[]>;
+  /** Plugs in a USB stick that has the content of this file. */
+  plugIn(file: string): Promise<void>;
   savePng(path: string): Promise<void>;
   leave(): void;
 }
@@ -49,6 +53,15 @@ export async function lookAt(lab: Lab, machine: string): Promise<Screen> {
     const at = (axis: string, part: number) => ({ type: 'abs', data: { axis, value: Math.round(part * 0x7fff) } });
     return send(at('x', x / width), at('y', y / height));
   };
+  const color = async ([x, y]: Place): Promise<readonly number[]> => {
+    const filename = join(lab.directory, `${machine}.ppm`);
+    await execute('screendump', { filename });
+    const bytes = readFileSync(filename);
+    const header = `P6\n${width} ${height}\n255\n`;
+    if (bytes.toString('latin1', 0, header.length) !== header) return [0, 0, 0]; // the screen is still in text mode
+    const at = header.length + 3 * (y * width + x);
+    return [...bytes.subarray(at, at + 3)];
+  };
   await execute('qmp_capabilities');
   return {
     async press(keys) {
@@ -60,14 +73,11 @@ export async function lookAt(lab: Lab, machine: string): Promise<Screen> {
       await point(place);
       for (const down of [true, false]) await send({ type: 'btn', data: { button: 'left', down } });
     },
-    async brightness([x, y]) {
-      const filename = join(lab.directory, `${machine}.ppm`);
-      await execute('screendump', { filename });
-      const bytes = readFileSync(filename);
-      const header = `P6\n${width} ${height}\n255\n`;
-      if (bytes.toString('latin1', 0, header.length) !== header) return 0; // the screen is still in text mode
-      const at = header.length + 3 * (y * width + x);
-      return Math.min(...bytes.subarray(at, at + 3));
+    brightness: async (place) => Math.min(...(await color(place))),
+    color,
+    async plugIn(filename) {
+      await execute('blockdev-add', { driver: 'file', 'node-name': 'stick', filename });
+      await execute('device_add', { driver: 'usb-storage', drive: 'stick', removable: true });
     },
     savePng: (filename) => execute('screendump', { filename, format: 'png' }),
     leave: () => void socket.destroy(),
