@@ -129,8 +129,8 @@ beforeEach(async () => {
   scratch = mkdtempSync('/dev/shm/farm-guests-');
   for (const { path, text, mode, isPrepended } of featureFiles('guests', config, 'n1'))
     put(path, isPrepended ? text + imageService : text, mode);
-  const chooseText = 'usr/lib/farm/choose-text';
-  put(chooseText, readFileSync(join(checkout, 'templates/root', chooseText), 'utf8'), 0o755);
+  for (const path of ['usr/lib/farm/choose-text', 'usr/lib/farm/session-root.sh'])
+    put(path, readFileSync(join(checkout, 'templates/root', path), 'utf8'), 0o755);
   put('usr/local/bin/test-session', testSession, 0o755);
   put('etc/resolv.conf', `nameserver ${addresses.server}\n`);
   put('etc/nsswitch.conf', 'passwd: files systemd\ngroup: files systemd\nhosts: files\n');
