@@ -36,10 +36,10 @@ it('a superseded server refuses every command that edits the farm', async () => 
         if (await isAllowed(command)) allowed.push(`${group.name()}:${command.name()}`);
   }
   // These only read the farm, need a running server, or check for themselves.
-  const expected = `backup:list boot completion console cp ctl demo dhcp docs doctor explain image:diff image:list
-    image:verify init job lab leases log man map media nfsd nginx node:export node:list node:show overlay:diff overlay:list
-    overlay:show page:open power private:conflicts private:diff private:list render report
-    rollout:status rollout:watch serve ssh sssd standby status top unit
+  const expected = `backup:list boot completion console cp ctl demo dhcp docs doctor exam:list explain image:diff
+    image:list image:verify init job lab leases log man map media nfsd nginx node:export node:list node:show
+    overlay:diff overlay:list overlay:show page:open power private:conflicts private:diff private:list
+    render report rollout:status rollout:watch room serve ssh sssd standby status top unit
     user:classes user:handouts user:imports user:list user:usage verify`;
   expect(allowed.sort()).toEqual(expected.split(/\s+/));
 });
