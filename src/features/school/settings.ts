@@ -65,13 +65,14 @@ export const settings = defineSettings({
   namedAddresses: (farm) =>
     allPrinters(farm).map(({ address }) => ({ host: address.split(/[/:]+/)[1] ?? '', role: 'the printer' })),
   templateValues(farm) {
+    const teachers = farm.users.filter(isTeacher).map(({ name }) => name);
     const [first] = allPrinters(farm);
     const printers = farm.rooms.flatMap((room) => printersOf(farm, room).map((each) => ({ ...each, room: room.name })));
     return {
       ...(first !== undefined && { printer: first.address, printers }),
       ...(farm.veyon && { veyon: veyonValues(farm) }),
-      teachers: farm.users.filter(isTeacher).map(({ name }) => name),
-      ...(farm.tls !== undefined && { teachersPort: farm.tls.port }),
+      teachers,
+      ...(farm.tls !== undefined && teachers.length > 0 && { teachersPort: farm.tls.port }),
     };
   },
   describeUser: ({ school: { className, alsoIn, teaches, schoolId, born, left } = {} }) => ({
