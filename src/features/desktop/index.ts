@@ -1,4 +1,4 @@
-// What a desktop does around a user's session: notices, the screen lock and the logout (src/features/desktop/README.md).
+// Notices, the screen lock and the logout around a desktop session (src/features/desktop/README.md).
 import type { Feature } from '../../feature.ts';
 
 export const desktop: Feature = {

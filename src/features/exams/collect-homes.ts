@@ -39,7 +39,7 @@ export interface Collected {
   /** The exam's folder among the teacher's collections. */
   readonly collection: string;
   readonly outcomes: readonly Pick<Pupil, 'uid' | 'work' | 'failure'>[];
-  /** What was added to the teacher's files. */
+  /** The teacher, and the bytes that were added to her files. */
   readonly charge: { readonly uid: number; readonly bytes: number };
 }
 

@@ -1,4 +1,4 @@
-// Who writes an exam, and what follows from that for each node. Pure.
+// The rules for an exam's pupils, and their consequences for each node. Pure.
 import { FarmError } from '../../base/errors.ts';
 import { printable } from '../../base/printable.ts';
 import type { Farm, Node } from '../../config/farm.ts';

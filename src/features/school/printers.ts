@@ -18,7 +18,7 @@ const addressPattern = /^ipps?:\/\/[a-z0-9][a-z0-9.-]*(:\d{1,5})?\/[\w./+-]*$/i;
 /** JavaScript would sort names that are numbers, and so change the default printer. */
 const namePattern = /^[a-z][\w-]{0,62}$/i;
 
-/** One address, or addresses by name. */
+/** The schema of `printer`: one address, or addresses by name. */
 export const printerSchema = z
   .union([z.string(), z.record(z.string(), z.string())], { error: `${addressMessage}, or a map of names to these` })
   .transform((value, context): readonly Printer[] => {

@@ -20,7 +20,7 @@ export function ownSeats(call: Call): ReadonlySet<string> {
 interface Intent {
   readonly room: string;
   readonly confirmed: boolean | undefined;
-  /** Who has set what the request would change. */
+  /** The author of the setting that the request would change. */
   readonly setBy?: string | undefined;
 }
 
